@@ -160,3 +160,70 @@ async fn a_kv_upgrade_that_would_lift_a_deny_from_a_secret_is_rejected() {
         root.send(&ApiRequest::delete("sys/mounts/kv")).await.unwrap().check().unwrap();
     }
 }
+
+#[tokio::test]
+async fn a_new_deny_must_not_expire_before_the_old_one() {
+    let (_server, root) = TestServer::dev().await;
+    let deny = |mount: &str, year: &str| {
+        let end = if year.is_empty() {
+            String::new()
+        } else {
+            format!("expiration = \"{year}-01-01T00:00:00Z\"")
+        };
+        format!("path \"{mount}/data/a\" {{\ncapabilities = [\"deny\"]\n{end}\n}}\n")
+    };
+
+    for (old, new, expected) in [
+        ("", "2090", "with no earlier expiration"),
+        ("2091", "2090", "with no earlier expiration"),
+        ("2090", "2090", ""),
+        ("2090", "2091", ""),
+        ("2090", "", ""),
+    ] {
+        let text = [deny("secret", old), deny("kv", new)].concat();
+        put(&root, "sys/policies/acl/p", json!({"policy": text})).await;
+        let body = json!({"from": "secret", "to": "kv"});
+        assert_error(&error_of(&root, "sys/policies/mount-change", body).await, expected, &text);
+    }
+}
+
+#[tokio::test]
+async fn denials_are_not_compared_with_the_grants_of_other_folders() {
+    let (_server, root) = TestServer::dev().await;
+    put(&root, "sys/mounts/kv", json!({"type": "kv"})).await;
+    // With this long common start, a comparison of all pairs would exceed the limit for the work.
+    let folder = format!("kv/{}", "f".repeat(200));
+    let grants: Vec<_> = (0..2000).map(|team| format!("{folder}/{team}/*")).collect();
+    policy(&root, "teams", &grants.join(" ")).await;
+    for team in 0..200 {
+        policy(&root, &format!("p{team}"), &format!("!{folder}/{team}/private/*")).await;
+    }
+
+    let upgrade = json!({"options": {"version": "2"}});
+    assert_eq!(error_of(&root, "sys/mounts/kv/tune", upgrade).await, "");
+}
+
+#[tokio::test]
+async fn a_move_is_rejected_if_a_policy_cannot_be_checked() {
+    let config = "storage \"inmem\" {}\nraw_storage_endpoint = true\n";
+    let (_server, root, _) = TestServer::unsealed(config).await;
+    put(&root, "sys/mounts/a", json!({"type": "kv"})).await;
+    let body = json!({"from": "a", "to": "b"});
+
+    let rules = (2100..2600).map(|year| {
+        let end = format!("expiration = \"{year}-01-01T00:00:00Z\"");
+        format!("path \"+/{year}\" {{\ncapabilities = [\"deny\"]\n{end}\n}}\n")
+    });
+    put(&root, "sys/policies/acl/p", json!({"policy": rules.collect::<Vec<_>>().concat()})).await;
+    let error = error_of(&root, "sys/remount", body.clone()).await;
+    assert_has(&error, &[r#"the policy "p" are too complex to check"#]);
+
+    let stored = root.send(&ApiRequest::get("sys/raw/sys/policy/p")).await.unwrap();
+    let value = stored.data().unwrap()["value"].as_str().unwrap().replace("deny", "none");
+    put(&root, "sys/raw/sys/policy/p", json!({"value": value})).await;
+    let error = error_of(&root, "sys/remount", body.clone()).await;
+    assert_has(&error, &[r#"the policy "p" is corrupt"#]);
+
+    root.send(&ApiRequest::delete("sys/policies/acl/p")).await.unwrap().check().unwrap();
+    assert_eq!(error_of(&root, "sys/remount", body).await, "");
+}

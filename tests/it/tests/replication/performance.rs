@@ -57,10 +57,8 @@ async fn check_error_codes(site: &Site, number: usize) {
 
 /// Checks that wrapping hides the warning in the header, whichever node receives the request.
 async fn check_wrapped_warning(site: &Site, number: usize) {
-    let rules = r#"
-        path "kv/*" { capabilities = ["read", "update", "delete"] }
-        path "kv/data/a" { capabilities = ["deny"] }
-    "#;
+    // The grant lacks `data/`, which causes a warning in a header.
+    let rules = r#"path "kv/a" { capabilities = ["read"] }"#;
     // The warning about the name `rules` gives the response a body, which can be wrapped.
     let body = json!({ "rules": rules }).to_string();
 

@@ -9,11 +9,12 @@
 
 mod area;
 mod examples;
+mod grants;
 mod search;
 mod suspect;
 mod values;
 
-use std::sync::Arc;
+use std::{collections::BTreeSet, sync::Arc};
 
 use access::Policies;
 use engine_kv::kv::Secrets;
@@ -32,6 +33,9 @@ use crate::{
     Services,
     permissions::{Permissions, policy_path},
 };
+
+/// Maximum number of rules in one namespace that are copied for the times after a `deny` has expired.
+const COPIES_MAX: usize = 100_000;
 
 /// The check of one change against the policies of one namespace.
 struct Check<'a> {
@@ -72,7 +76,7 @@ impl Check<'_> {
         // rule that prepares the upgrade would need another rule for `data/data/app`, and so on
         // without end. An upgrade is therefore judged by the secrets that exist.
         let is_upgrade = self.change.to.is_none();
-        let mut search = Search::new(self.cx.now, is_upgrade);
+        let mut search = Search::new(self.cx.now, is_upgrade, policies.len());
 
         for area in areas {
             let lift = match search.run(area, &policies).await {
@@ -94,10 +98,12 @@ impl Check<'_> {
     }
 
     /// Returns the policies with only those rules that may match a path in one of the areas. A policy
-    /// with both kinds of rules is preceded by a copy that has only its denials.
+    /// with both kinds of rules is preceded by a copy that has only its denials. Further copies have
+    /// the denials that remain after each expiration, because a new `deny` must not end before the old.
     async fn load(&self, view: &dyn View, areas: &[Area]) -> Result<Vec<Policy>> {
         let now = self.cx.now;
         let mut policies = Vec::new();
+        let mut copies = 0_usize;
 
         for name in self.store.list(view).await?.into_iter().filter(|name| name != "root") {
             let parsed = match Error::unless_damaged(self.store.get(view, &name, now).await)? {
@@ -111,7 +117,7 @@ impl Check<'_> {
             let Some(mut policy) = parsed else {
                 let policy = self.describe_policy(view, &name).await;
                 return Err(self.rejection(&format!(
-                    "{policy} is corrupt, so its deny rules are unknown; write it again or delete it"
+                    "{policy} is corrupt, so its deny rules are unknown; delete it and write it again"
                 )));
             };
 
@@ -127,6 +133,20 @@ impl Check<'_> {
             let mut denials = policy.clone();
             denials.rules.retain(|rule| rule.capabilities.denies());
             let has_grants = denials.rules.len() < policy.rules.len();
+
+            let ends: BTreeSet<_> = denials.rules.iter().filter_map(|it| it.expiration).collect();
+            copies = copies.saturating_add(ends.len().saturating_mul(denials.rules.len()));
+            if copies > COPIES_MAX {
+                let policy = self.describe_policy(view, &name).await;
+                return Err(self.rejection(&format!(
+                    "the rules in {policy} are too complex to check; use fewer expiration times"
+                )));
+            }
+
+            for end in ends {
+                policies.push(denials.clone());
+                denials.rules.retain(|rule| rule.expiration != Some(end));
+            }
             policies.extend((!denials.rules.is_empty()).then_some(denials));
             policies.extend(has_grants.then_some(policy));
         }
@@ -181,7 +201,9 @@ impl Check<'_> {
                 "a grant in {} makes an exception for the new paths, so narrow that grant first",
                 self.describe_policy(view, other).await
             ),
-            (None, Some(new)) => format!("first add a deny for {new:?} to that policy"),
+            (None, Some(new)) => {
+                format!("first add a deny for {new:?} to that policy, with no earlier expiration")
+            }
             (None, None) => {
                 format!("first add a deny for the paths at {:?} to that policy", area.new)
             }

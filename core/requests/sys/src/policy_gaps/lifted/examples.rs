@@ -18,6 +18,8 @@ use super::area::Area;
 const QUEUED_MAX: usize = 2 << 20;
 /// Least number of units of work for one name, so that the limit for the work also limits the names.
 const WORK_PER_NAME: usize = 200;
+/// Maximum number of letters in [`Matcher::literal_start`].
+const START_MAX: usize = 256;
 
 /// The pattern of a rule, after it has matched the start of the old or the new paths of an area.
 pub(super) struct Matcher {
@@ -104,6 +106,20 @@ impl Matcher {
     /// Reports whether the matcher belongs to the paths before the change.
     pub(super) fn is_old(&self) -> bool {
         self.is_old
+    }
+
+    /// Returns a text with which all matching names begin. It may be empty.
+    pub(super) fn literal_start(&self) -> String {
+        // The pattern has several positions only after it has reached a wildcard.
+        let Some(&at) = self.positions.first().filter(|_| self.positions.len() == 1) else {
+            return String::new();
+        };
+
+        let letters = self.symbols.iter().skip(at).map_while(|symbol| match symbol {
+            Symbol::Literal(letter) => Some(*letter),
+            Symbol::Segment | Symbol::Text => None,
+        });
+        letters.take(START_MAX).collect()
     }
 }
 

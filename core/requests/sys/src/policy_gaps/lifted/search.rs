@@ -8,13 +8,16 @@ use policy::Policy;
 
 use super::{
     area::Area,
-    examples::{Examples, Matcher},
+    examples::{Examples, Matcher, RuleMatcher},
+    grants::Grants,
     suspect::{Lift, Suspect},
     values::Values,
 };
 
 /// Limit for the work on the policies of one namespace. A unit is one step of one pattern.
 const WORK_MAX: usize = 200_000_000;
+/// Further work that each policy allows, so that many simple policies do not reach the limit.
+const WORK_PER_POLICY: usize = 100_000;
 /// Units of work for the two decisions about one request, and for compiling one rule.
 const WORK_PER_REQUEST: usize = 200;
 /// Units of work in one unit of the task's budget.
@@ -34,6 +37,7 @@ pub(super) struct Search {
     /// Whether to return each policy that loses a `deny` on some path, and not to stop at the first.
     collects: bool,
     work: usize,
+    work_max: usize,
 }
 
 /// A policy, with the matchers of its rules for one area and one entity.
@@ -44,8 +48,9 @@ struct Candidate<'p> {
 }
 
 impl Search {
-    pub(super) fn new(now: Timestamp, collects: bool) -> Self {
-        Self { now, collects, work: 0 }
+    pub(super) fn new(now: Timestamp, collects: bool, policies: usize) -> Self {
+        let work_max = WORK_MAX.saturating_add(policies.saturating_mul(WORK_PER_POLICY));
+        Self { now, collects, work: 0, work_max }
     }
 
     /// Checks each policy in an area. The result is empty unless the search collects.
@@ -63,38 +68,39 @@ impl Search {
         let mut suspects = Vec::new();
         for values in &entities {
             let candidates = Candidate::all(area, policies, values).await;
-            for candidate in &candidates {
+            let (mut all, mut differing) = (Grants::default(), Grants::default());
+            for (index, candidate) in candidates.iter().enumerate() {
                 self.spend(candidate.source.rules.len() * WORK_PER_REQUEST, candidate).await?;
+                all.add(index, &candidate.grants);
+                if candidate.grants.iter().any(|it| it.differs && !it.is_old()) {
+                    differing.add(index, &candidate.grants);
+                }
             }
 
             for denying in candidates.iter().filter(|it| it.only_denies_old_paths()) {
-                suspects.extend(self.check(area, denying, &candidates, values).await?);
+                // Rules that treat the old and the new paths alike lift nothing.
+                let differs = denying.denials.iter().any(|it| it.differs);
+                let index = if differs { &all } else { &differing };
+                let grants = index.near(&denying.denials);
+                if differs || !grants.is_empty() {
+                    suspects.extend(self.check(area, denying, grants, &candidates, values).await?);
+                }
             }
         }
         Ok(suspects)
     }
 
-    /// Checks the denials of one policy, alone and with each candidate that grants a new path.
+    /// Checks the denials of one policy, alone and with each candidate of `grants` that grants a new path.
     async fn check<'p>(
         &mut self,
         area: &Area,
         denying: &Candidate<'p>,
+        grants: Vec<RuleMatcher<'_>>,
         candidates: &[Candidate<'p>],
         values: &Values,
     ) -> Result<Vec<Suspect<'p>>, Stop> {
-        // Rules that treat the old and the new paths alike lift nothing. Skipping them keeps a
-        // well-prepared move from comparing each policy with all others.
-        let differs = denying.denials.iter().any(|it| it.differs);
-        let mut matchers: Vec<_> = denying.denials.iter().map(|it| (None, it)).collect();
-        for (index, other) in candidates.iter().enumerate() {
-            if differs || other.grants.iter().any(|it| it.differs && !it.is_old()) {
-                matchers.extend(other.grants.iter().map(|it| (Some(index), it)));
-            }
-        }
-        self.spend(candidates.len() + matchers.len(), denying).await?;
-        if !differs && matchers.len() == denying.denials.len() {
-            return Ok(Vec::new());
-        }
+        let matchers: Vec<_> = denying.denials.iter().map(|it| (None, it)).chain(grants).collect();
+        self.spend(matchers.len(), denying).await?;
 
         let mut pairs = BTreeMap::new();
         let mut lifting = BTreeSet::new();
@@ -136,7 +142,7 @@ impl Search {
     async fn spend(&mut self, work: usize, policy: &Candidate<'_>) -> Result<(), Stop> {
         let before = self.work / WORK_PER_BUDGET;
         self.work = self.work.saturating_add(work);
-        if self.work > WORK_MAX {
+        if self.work > self.work_max {
             return Err(Stop::TooComplex(policy.source.name.clone()));
         }
 
