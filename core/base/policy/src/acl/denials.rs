@@ -7,7 +7,7 @@
 //! Only a `deny` with `+` or with a `*` before its end can be one. An exact `deny` is never
 //! outranked, and a pattern that outranks `a/*` lies strictly inside it.
 
-use std::borrow::Cow;
+use std::{borrow::Cow, cell::LazyCell};
 
 use crate::{
     Capability,
@@ -68,15 +68,16 @@ impl Rules {
             return Vec::new();
         }
 
-        let winners = [self.find_ranked(path, capability), bare.and_then(|bare| self.lookup(bare))];
-        let holding_on = |spelling: &str, winners: &[Option<&Permissions>]| {
-            holding(self.wildcard_candidates(), spelling, |deny| {
-                is_exempt(deny) || winners.iter().any(|winner| yields_to(deny, *winner))
-            })
-        };
+        // Most paths match no `deny`, and save these lookups.
+        let ranked = LazyCell::new(|| self.find_ranked(path, capability));
+        let yields = |deny: &DenyPattern| is_exempt(deny) || yields_to(deny, *ranked);
+        let mut found = holding(self.wildcard_candidates(), path, yields);
 
-        let mut found = holding_on(path, &[winners[0]]);
-        found.extend(bare.into_iter().flat_map(|bare| holding_on(bare, &winners)));
+        if let Some(bare) = bare {
+            let ranked = LazyCell::new(|| self.lookup(bare));
+            let yields = |deny: &DenyPattern| yields(deny) || yields_to(deny, *ranked);
+            found.extend(holding(self.wildcard_candidates(), bare, yields));
+        }
         found
     }
 

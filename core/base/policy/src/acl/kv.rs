@@ -83,7 +83,10 @@ impl Rules {
         let Some(api) = ApiPath::parse(rest) else { return Vec::new() };
 
         let request = SecretRequest { path, mount, depth, api, capability, rules: self };
-        let mut found = self.denials_without_route(&request);
+        let mut found = Vec::new();
+        if self.layers().any(|layer| layer.secret_depths.contains(&depth)) {
+            found = self.denials_without_route(&request);
+        }
         if api.changes_secret(capability) {
             found.extend(self.denials_of_data(&request));
         }
@@ -94,8 +97,7 @@ impl Rules {
     fn denials_without_route(&self, request: &SecretRequest<'_>) -> Vec<SecretDenial<'_>> {
         let grant = LazyCell::new(|| request.grant_at(&[request.api.endpoint, "+"], ""));
         let is_exempt = |deny: &DenyPattern| {
-            !split_mount(deny.text(), request.depth)
-                .is_some_and(|(mount, rest)| !mount.contains('*') && kv_path::names_secret(rest))
+            !names_secret_at(deny.text(), request.depth)
                 || grant.as_deref().is_some_and(|grant| deny.strictly_contains(grant))
         };
 
@@ -150,6 +152,17 @@ impl SecretRequest<'_> {
 
         routes.contains(&route).then(|| format!("{mount}{replacement}{secrets}"))
     }
+}
+
+/// Returns each depth of a mount at which a pattern would name a secret as the `kv` commands do.
+pub(super) fn secret_depths(pattern: &str) -> impl Iterator<Item = usize> {
+    let start = pattern.split('*').next().unwrap_or_default();
+    let rests = start.match_indices('/').filter_map(|(slash, _)| pattern.get(slash + 1..));
+    (1..).zip(rests).filter(|(_, rest)| kv_path::names_secret(rest)).map(|(depth, _)| depth)
+}
+
+fn names_secret_at(pattern: &str, depth: usize) -> bool {
+    secret_depths(pattern).any(|found| found == depth)
 }
 
 /// Splits a path or a pattern after `depth` segments and their slashes.

@@ -2,7 +2,7 @@
 
 use std::{
     borrow::Cow,
-    collections::{BTreeMap, HashMap},
+    collections::{BTreeMap, BTreeSet, HashMap},
     sync::Arc,
 };
 
@@ -14,6 +14,7 @@ use crate::{
         Table, case,
         denials::WildcardDenial,
         deny_pattern::has_inner_star,
+        kv::secret_depths,
         pattern::{self, Pattern, Priority},
         permissions::Permissions,
         prefixes::Prefixes,
@@ -29,6 +30,8 @@ pub(super) struct Rules {
     pub(super) patterns: Vec<(Pattern, Permissions)>,
     /// The `deny` rules with `+` or an inner `*`, which are also in one of the collections above.
     pub(super) wildcard_denials: Vec<WildcardDenial>,
+    /// The [depths of the KV mounts](secret_depths) in which a `deny` may name a secret without its route.
+    pub(super) secret_depths: BTreeSet<usize>,
     /// In the list of an entity: the rules without templates, which all entities share (see
     /// `filled.rs`). The flags below also cover the shared rules.
     pub(super) shared: Option<Arc<Table>>,
@@ -263,6 +266,13 @@ impl RulesBuilder {
             self.patterns.entry(path).or_insert_with_key(denying);
         }
 
+        let secret_depths = (self.exact.iter().chain(&self.patterns))
+            .map(|(path, found)| (path.as_str(), found))
+            .chain(self.prefixes.values().map(|found| (&*found.pattern, found)))
+            .filter(|(_, found)| found.set.denies())
+            .flat_map(|(path, _)| secret_depths(path))
+            .collect();
+
         let exact = self.exact.iter().filter(|(path, _)| has_inner_star(path));
         let prefixes = self.prefixes.values().filter(|found| has_inner_star(&found.pattern));
         let mut denials: Vec<_> = exact
@@ -287,6 +297,7 @@ impl RulesBuilder {
             prefixes,
             patterns,
             wildcard_denials,
+            secret_depths,
             shared: None,
             has_denials,
             limits_twins,
