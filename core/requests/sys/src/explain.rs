@@ -250,6 +250,11 @@ impl Reason {
         if auth != PathAuth::None && subject.is_disabled() {
             return Self::new(ENTITY_DISABLED, "the entity is disabled");
         }
+        if auth != PathAuth::None && subject.has_ended {
+            let cause = "a change of the entity, its aliases or its groups has ended the token, \
+                         which would have lost a deny; log in again";
+            return Self::new("token_ended", cause);
+        }
         if let Some(refusal) = &explanation.refusal {
             return Self::new(refusal.name(), refusal.to_string());
         }

@@ -227,6 +227,26 @@ impl Identities {
         self.update_entity(view, entity, now).map(|()| ends)
     }
 
+    /// Reports whether an entity would lose a restriction if its `alias` had only these `groups`.
+    pub(crate) async fn sheds_restriction(
+        &self,
+        view: &dyn View,
+        entity: &Entity,
+        alias: &EntityAlias,
+        groups: &BTreeMap<String, String>,
+    ) -> Result<bool> {
+        if alias.groups.keys().all(|id| groups.contains_key(id)) {
+            return Ok(false);
+        }
+
+        let mut after = entity.clone();
+        after.set_alias(EntityAlias { groups: groups.clone(), ..alias.clone() });
+
+        let comparison = self.comparison(view).await?;
+        Ok(comparison
+            .lifts(&comparison.variants(entity).await?, &comparison.variants(&after).await?))
+    }
+
     /// Replaces or removes the alias of a group, and stores the group. Reports whether this blocks the
     /// tokens of its members. After a rename, they stay members until their next login or renewal.
     pub(crate) async fn replace_group_alias(

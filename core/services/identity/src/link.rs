@@ -317,7 +317,10 @@ impl Identities {
 
         let left = alias.groups.keys().filter(|id| !groups.contains_key(*id)).cloned().collect();
         let (_, graph) = self.cache.begin(&entity.id);
-        if !graph.ending_tokens(&PeekView(view), left).await?.is_empty() {
+        // The groups of a login can depend on the role or the credential that the user has chosen.
+        if !graph.ending_tokens(&PeekView(view), left).await?.is_empty()
+            || (link.creates && self.sheds_restriction(view, &entity, &alias, &groups).await?)
+        {
             entity.end_tokens();
         }
         index_groups(view, &alias, &groups)?;

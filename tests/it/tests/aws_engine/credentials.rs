@@ -23,6 +23,8 @@ async fn users_and_sessions_are_issued_and_wrong_requests_are_refused() {
     with_a_fixed_name(&root, &moto).await;
     root.read("aws/creds/app").await;
     assert_eq!(root.send("DELETE sys/mounts/aws", Value::Null).await.0, 204);
+    // This mount has the same key, so it would prevent the manual's rotation.
+    assert_eq!(root.send("DELETE sys/mounts/other", Value::Null).await.0, 204);
     moto.until_no_users().await;
 
     let (config, url) = (moto.config(), moto.url());

@@ -10,7 +10,7 @@ use crate::{
     names::by_uid_or_mail,
     support::{
         ADA, BOB, HERS, HIS, REFUSAL, TAKEN, administrator, aliases, assert_fails, groups, login,
-        login_with, mount, set, warnings,
+        login_with, mount, release, set, warnings,
     },
 };
 
@@ -377,4 +377,9 @@ async fn stored_bindings_open() {
     let stored = &kit.storage.entries()["from-logins/account/a1"];
     let stored: Value = serde_json::from_slice(stored).unwrap();
     assert_eq!(stored["other_ids"], json!(["entryUUID:0"]));
+
+    // A further ID may belong to another person, so a release forgets it.
+    release(&mut kit, "ada").await;
+    let stored = String::from_utf8(kit.storage.entries()["from-logins/account/a1"].to_vec());
+    assert!(!stored.unwrap().contains("entryUUID:0"));
 }

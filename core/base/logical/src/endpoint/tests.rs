@@ -62,6 +62,7 @@ fn no_spelling_evades_a_denied_address() {
         ("0.0.0.0/0", "10.0.0.0/0 ::ffff:0:0/96", "0.0.0.0/1"),
         ("10.*", "::ffff:a00:1 ::ffff:10.1.0.0/112", "::ffff:b00:1"),
         ("*/32", "10.0.0.1", "10.0.0.0/8"),
+        ("bank.test", "bank.test. BANK.test.", "bank.test.example"),
         ("[::1]:53", "[0::0:1]:53", "[::1]:54"),
     ] {
         for name in ["host", "users"] {

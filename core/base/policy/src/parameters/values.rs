@@ -124,12 +124,13 @@ fn is_untyped_match(denied: &Value, sent: &Value, ignores_case: bool) -> bool {
 }
 
 /// Reports whether a denied pattern matches a text, or one of its comma-separated items. An address
-/// matches in any spelling.
+/// matches in any spelling, and a DNS name also with its final dot.
 fn has_matching_item(glob: &str, text: &str) -> bool {
     let standard = address::spellings(glob);
     let standard = standard.first().map_or(glob, String::as_str);
     let is_match = |item: &str| {
         is_glob_match(glob, item)
+            || item.strip_suffix('.').is_some_and(|name| is_glob_match(glob, name))
             || address::spellings(item).iter().any(|it| is_glob_match(standard, it))
     };
 

@@ -40,6 +40,7 @@ const NOT_EXPLAINED: &str = "This token cannot get the explanation. Possible cau
 
   - Its policies do not allow it. The default policy lets a token explain only its own requests.
   - Its entity is disabled or deleted, so its policies grant nothing.
+  - A change of its entity, aliases or groups has ended it. Log in again.
   - It belongs to a parent namespace. Run the command there, with a path such as team/secret/data/app.
 
 An administrator can run the command instead, in the token's namespace. To explain this token's \

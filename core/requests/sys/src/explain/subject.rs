@@ -38,6 +38,8 @@ pub(super) struct Subject {
     pub(super) acl: Arc<Acl>,
     /// Whether the policies belong to the namespace of the request.
     pub(super) is_local: bool,
+    /// Whether a change of the entity has ended the token.
+    pub(super) has_ended: bool,
     token_policies: Vec<String>,
     profile: Option<Arc<Profile>>,
 }
@@ -105,7 +107,8 @@ impl Subject {
             .acl_of_token(cx.view, &policies, &entity_id, entity_epoch, &delegation, cx.now)
             .await?;
         let profile = profile(sys, cx, &entity_id).await?;
-        Ok(Self { acl, is_local: true, token_policies: policies, profile })
+        let has_ended = profile.as_ref().is_some_and(|it| it.has_ended(&entity_id, entity_epoch));
+        Ok(Self { acl, is_local: true, has_ended, token_policies: policies, profile })
     }
 
     async fn caller(sys: &Services, cx: &Context<'_>, permissions: &Permissions) -> Result<Self> {
@@ -113,7 +116,7 @@ impl Subject {
 
         // A token with a disabled entity has no rules. The error does not reveal which cause applies.
         let text = "permission denied: the token lacks update on \"sys/capabilities-self\" in this \
-                    namespace, or its entity is disabled or deleted";
+                    namespace, or its entity is disabled or deleted, or has ended the token";
         permissions
             .require(Operation::Update, "sys/capabilities-self", &Data::new())
             .map_err(|_| Error::new(sdk::Code::PermissionDenied, text))?;
@@ -121,7 +124,13 @@ impl Subject {
         let is_local = caller.namespace.path == cx.request.namespace.path;
         let profile = if is_local { profile(sys, cx, &caller.entity_id).await? } else { None };
         let token_policies = caller.token_policies.clone();
-        Ok(Self { acl: Arc::clone(&permissions.acl), is_local, token_policies, profile })
+        Ok(Self {
+            acl: Arc::clone(&permissions.acl),
+            is_local,
+            has_ended: false,
+            token_policies,
+            profile,
+        })
     }
 
     pub(super) fn is_disabled(&self) -> bool {

@@ -113,7 +113,7 @@ async fn the_settings_limit_the_roles_and_issuers_of_directories() {
 async fn the_role_is_checked_for_the_order_and_again_for_the_certificate() {
     let mut site = Site::new().await;
     let limits = json!({"allow_ip_sans": false, "allow_wildcard_certificates": false});
-    add_role(&mut site, "web", limits).await;
+    add_role(&mut site, "web", limits.clone()).await;
     site.configure(json!({"default_directory_policy": "role:web"})).await;
     let client = site.account("acme/").await;
     for name in ["b.test", "a.test", "*.a.test", "WWW.XA.TEST", "127.0.0.1"] {
@@ -123,10 +123,10 @@ async fn the_role_is_checked_for_the_order_and_again_for_the_certificate() {
     for (changes, part) in
         [(json!({"allowed_domains": "b.test"}), "not allowed"), (json!({"key_type": "rsa"}), "rsa")]
     {
-        add_role(&mut site, "web", changes).await;
+        add_role(&mut site, "web", merged(limits.clone(), changes)).await;
         site.finalize(&client, &order, &request).await.assert_problem("badCSR", part);
     }
-    add_role(&mut site, "web", json!({})).await;
+    add_role(&mut site, "web", limits).await;
     let fields = Openssl::default().describe(&site.complete(&client, &order, &request).await);
     assert!(fields.contains("Subject: CN=www.a.test "), "{fields}");
 }

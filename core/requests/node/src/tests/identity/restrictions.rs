@@ -143,6 +143,24 @@ async fn a_change_of_a_group_alias_ends_the_tokens_of_the_members_for_good() {
 }
 
 #[tokio::test]
+async fn a_login_with_fewer_groups_takes_no_deny_from_earlier_tokens() {
+    let world = World::with_deny().await;
+    world.external("contractors", &["no-b"]).await;
+    world.external("staff", &["a"]).await;
+
+    let (first, ..) = world.member("ada", &["contractors", "staff"]).await;
+    let (second, ..) = world.member("ada", &["contractors"]).await;
+    assert_eq!((world.rights(&first).await, world.rights(&second).await), (RESTRICTED, RESTRICTED));
+
+    let (third, ..) = world.member("ada", &[]).await;
+    assert_eq!((world.rights(&first).await, world.rights(&third).await), (ENDED, FREE));
+
+    let accessor = &world.write("auth/token/lookup", json!({ "token": first })).await["accessor"];
+    let asked = json!({"path": "kv/a", "accessor": accessor});
+    assert_eq!(world.write("sys/policies/explain", asked).await["reason"], "token_ended");
+}
+
+#[tokio::test]
 async fn a_deny_with_a_template_survives_no_change_of_its_value() {
     let world = World::with_deny().await;
     let deny = async |template: &str| {
