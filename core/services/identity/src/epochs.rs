@@ -16,8 +16,8 @@ use jiff::Timestamp;
 use logical::{Error, PeekView, Result, View};
 
 use crate::{
-    Entity, EntityAlias, Group, GroupAlias, Identities, Profile, group::GROUPS, profile::Graph,
-    store,
+    Entity, EntityAlias, Group, GroupAlias, Identities, Link, Profile, group::GROUPS,
+    profile::Graph, store,
 };
 
 /// The IDs of the restricting groups of each disabled auth method, by the name key of its accessor.
@@ -227,24 +227,29 @@ impl Identities {
         self.update_entity(view, entity, now).map(|()| ends)
     }
 
-    /// Reports whether an entity would lose a restriction if its `alias` had only these `groups`.
+    /// Reports whether an entity would lose a restriction if a login changed the groups of `alias`
+    /// from `before` to `after`. A renewal may, because its user cannot choose the groups.
     pub(crate) async fn sheds_restriction(
         &self,
         view: &dyn View,
+        link: &Link,
         entity: &Entity,
         alias: &EntityAlias,
-        groups: &BTreeMap<String, String>,
+        [before, after]: [&BTreeMap<String, String>; 2],
     ) -> Result<bool> {
-        if alias.groups.keys().all(|id| groups.contains_key(id)) {
+        if !link.is_complete_login() || before.keys().all(|id| after.contains_key(id)) {
             return Ok(false);
         }
 
-        let mut after = entity.clone();
-        after.set_alias(EntityAlias { groups: groups.clone(), ..alias.clone() });
+        let [before, after] = [before, after].map(|groups| {
+            let mut member = entity.clone();
+            member.set_alias(EntityAlias { groups: groups.clone(), ..alias.clone() });
+            member
+        });
 
         let comparison = self.comparison(view).await?;
-        Ok(comparison
-            .lifts(&comparison.variants(entity).await?, &comparison.variants(&after).await?))
+        let before = comparison.variants(&before).await?;
+        Ok(comparison.lifts(&before, &comparison.variants(&after).await?))
     }
 
     /// Replaces or removes the alias of a group, and stores the group. Reports whether this blocks the

@@ -18,6 +18,9 @@ const REPORTED_GROUPS_MAX: usize = 10_000;
 /// Number of writes that a link needs besides the index of external groups.
 const OTHER_WRITES: usize = 4;
 
+const OVERTAKEN: &str =
+    "permission denied: another login of this user has just reported other groups; log in again";
+
 /// What an auth method reports about a user: the data that links a login to its entity alias.
 #[derive(Clone, Debug, Default, Deserialize, PartialEq, Serialize)]
 pub struct Link {
@@ -92,6 +95,11 @@ impl Link {
             keeps_alias: true,
             ..self
         }
+    }
+
+    /// Reports whether a login has passed all its factors. Other links report no metadata.
+    pub(crate) const fn is_complete_login(&self) -> bool {
+        self.metadata.is_some()
     }
 
     async fn external_groups(&self, view: &dyn View) -> Result<BTreeMap<String, String>> {
@@ -175,18 +183,26 @@ impl Identities {
         let adopts = link.check_spelling(&alias)?;
         let matched = matched_groups(view, &link.mount_accessor, &link.groups).await?;
         let groups_adopt = !link.check_group_spellings(view, &matched).await?.is_empty();
+        let groups = memberships(matched);
         let is_stored = !adopts
             && !groups_adopt
-            && link.is_stored_in(&alias, &memberships(matched))
+            && link.is_stored_in(&alias, &groups)
             && self.lapsed(view, &entity).await?.is_empty();
 
-        // Once this request's change is committed, the stored alias need not match. A concurrent
-        // login of the user may have stored other values since.
-        if is_stored || change().is_confirmed(memo) {
+        if is_stored {
             return Ok(Some(entity));
         }
+        if !change().is_confirmed(memo) {
+            return Err(Error::needs(change()));
+        }
 
-        Err(Error::needs(change()))
+        // This request's change is committed, but a concurrent login of the user has stored other
+        // values since. They apply, unless they lack a restriction of this login's groups.
+        let sheds = self.sheds_restriction(view, &link, &entity, &alias, [&groups, &alias.groups]);
+        if Box::pin(sheds).await? {
+            return Err(link.refusal(OVERTAKEN.to_owned()));
+        }
+        Ok(Some(entity))
     }
 
     /// Returns the profile that an entity will have with the groups of a link. Takes the view of the
@@ -319,7 +335,7 @@ impl Identities {
         let (_, graph) = self.cache.begin(&entity.id);
         // The groups of a login can depend on the role or the credential that the user has chosen.
         if !graph.ending_tokens(&PeekView(view), left).await?.is_empty()
-            || (link.creates && self.sheds_restriction(view, &entity, &alias, &groups).await?)
+            || self.sheds_restriction(view, link, &entity, &alias, [&alias.groups, &groups]).await?
         {
             entity.end_tokens();
         }

@@ -158,6 +158,38 @@ async fn a_login_with_fewer_groups_takes_no_deny_from_earlier_tokens() {
     let accessor = &world.write("auth/token/lookup", json!({ "token": first })).await["accessor"];
     let asked = json!({"path": "kv/a", "accessor": accessor});
     assert_eq!(world.write("sys/policies/explain", asked).await["reason"], "token_ended");
+
+    // With any MFA enforcement, a login stores its groups in a later step.
+    let method = world.write("identity/mfa/method/totp", json!({"issuer": "shop"})).await;
+    let other = world.create("entity", json!({})).await;
+    let enforcement = json!({"mfa_method_ids": method["method_id"], "identity_entity_ids": other});
+    world.write("identity/mfa/login-enforcement/other", enforcement).await;
+
+    let (first, ..) = world.member("ada", &["contractors"]).await;
+    let (second, ..) = world.member("ada", &[]).await;
+    assert_eq!((world.rights(&first).await, world.rights(&second).await), (ENDED, FREE));
+}
+
+#[tokio::test]
+async fn a_concurrent_login_takes_no_deny_from_a_new_token() {
+    let world = World::with_deny().await;
+    world.external("contractors", &["no-b"]).await;
+    world.write("auth/dir/users/ada", json!({"groups": ["contractors"]})).await;
+
+    // Both spellings have one alias, but only the first has the group.
+    let login = async |user: &str, turns: usize| {
+        for _ in 0..turns {
+            tokio::task::yield_now().await;
+        }
+        world.auth("none", "auth/dir/login", json!({"user": user, "token_policies": "all"})).await
+    };
+    for turns in 0..20 {
+        login("ADA", 0).await.unwrap();
+        match tokio::join!(login("ada", 0), login("ADA", turns)).0 {
+            Ok(auth) => assert_ne!(world.rights(auth.client_token.expose()).await, FREE, "{turns}"),
+            Err(error) => assert!(error.to_string().contains("log in again"), "{error}"),
+        }
+    }
 }
 
 #[tokio::test]
