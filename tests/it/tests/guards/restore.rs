@@ -1,11 +1,6 @@
 //! Tests of the guards of password rotations, snapshot schedules and restores.
 
-use std::{
-    fs,
-    path::Path,
-    process::Command,
-    time::{Duration, Instant},
-};
+use std::{fs, path::Path, process::Command};
 
 use client::{ApiRequest, Client, Method, Transfer};
 use serde_json::{Value, json};
@@ -13,7 +8,7 @@ use testkit::{
     emulation::Emulation,
     mysql,
     objects::{BUCKET, Cloud, Service},
-    postgresql,
+    poll, postgresql,
 };
 
 use crate::{
@@ -139,11 +134,7 @@ async fn a_shared_user_is_rotated_only_after_the_other_connection_has_its_own() 
 
     server.logged("would lock out config/b").await;
     assert!(database.accepts("app", password));
-    let started = Instant::now();
-    while database.accepts("own", own_password) {
-        assert!(started.elapsed() < Duration::from_secs(60), "the static role has not rotated");
-        tokio::time::sleep(Duration::from_millis(200)).await;
-    }
+    poll::until("the static role rotates", async || !database.accepts("own", own_password)).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

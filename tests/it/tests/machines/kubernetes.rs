@@ -241,10 +241,12 @@ async fn with_keys_and_an_issuer(cluster: &Cluster) {
     cluster.login("web", &jwt).await.auth();
     cluster.configure(json!({"pem_keys": [other]})).await;
     cluster.login("web", &jwt).await.refused(403, "permission denied");
-    cluster.configure(json!({"issuer": "test", "disable_iss_validation": false})).await;
+    let issuer = json!({"issuer": "test", "disable_iss_validation": false, "pem_keys": ""});
+    cluster.configure(issuer).await;
     cluster.login("web", &jwt).await.auth();
     cluster.configure(json!({"issuer": "other", "disable_iss_validation": false})).await;
     cluster.login("web", &jwt).await.refused(403, "invalid issuer");
+    cluster.configure(json!({"disable_iss_validation": true})).await;
 }
 
 async fn with_each_reviewer(cluster: &Cluster) {
@@ -263,7 +265,7 @@ async fn with_each_reviewer(cluster: &Cluster) {
         ("authentication.k8s.io", "tokenreviews", "create"),
     );
     cluster.login("web", &jwt).await.auth();
-    cluster.configure(json!({"disable_local_ca_jwt": true})).await;
+    cluster.configure(json!({"disable_local_ca_jwt": true, "kubernetes_ca_cert": ""})).await;
     cluster.login("web", &jwt).await.refused(502, "certificate");
 }
 
