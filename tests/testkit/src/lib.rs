@@ -35,6 +35,7 @@ pub mod poll;
 pub mod postgresql;
 mod prepared;
 pub mod process;
+pub mod reverse_proxy;
 pub mod slapd;
 pub mod sshd;
 pub mod system;
