@@ -102,8 +102,8 @@ enum Phase {
     /// A read that began at this moment has shown this node's ID, so the window starts there. A
     /// `Moment` also counts the time for which the machine was suspended.
     Open(Moment),
-    /// Another node has replaced the ID, and this node has not closed the gate yet.
-    Taken,
+    /// The storage no longer has the ID, and this node has not closed the gate yet.
+    Lost,
 }
 
 /// Writes in flight. Dropping this value puts them in doubt, so it also covers a cancelled call.
@@ -163,8 +163,10 @@ impl WriteGate {
 
         // Another node may have stored its ID during the wait. The window begins before the read.
         let start = Moment::now();
-        let found = self.read(CALL_TIME_MAX).await?;
-        let stored = found.filter(|it| is_same(Some(it), own.as_ref())).ok_or_else(not_writer)?;
+        let stored = self.read(CALL_TIME_MAX).await?.ok_or_else(no_entry)?;
+        if !is_same(Some(&stored), own.as_ref()) {
+            return Err(not_writer());
+        }
 
         // Other nodes may have changed any key.
         self.versions.forget_all();
@@ -401,7 +403,7 @@ pub fn needs_write_gate(capabilities: Capabilities) -> bool {
     !(capabilities.atomic_batch() && capabilities.checks)
 }
 
-/// Renews the window by reading the ID periodically, until another node has replaced the ID.
+/// Renews the window by reading the ID periodically, until the storage no longer has the ID.
 async fn keep_open(gate: Weak<WriteGate>, own: Entry) {
     let mut next = Instant::now() + READ_PERIOD;
     loop {
@@ -410,9 +412,8 @@ async fn keep_open(gate: Weak<WriteGate>, own: Entry) {
         let Some(gate) = gate.upgrade() else { return };
 
         let start = Moment::now();
-        let phase = match gate.read(WINDOW - WRITE_TIME_MIN).await {
-            Ok(found) if !is_same(found.as_ref(), Some(&own)) => Phase::Taken,
-            Ok(_) => Phase::Open(start),
+        let found = match gate.read(WINDOW - WRITE_TIME_MIN).await {
+            Ok(found) => found,
             Err(error) => {
                 // Other log lines report a storage that fails.
                 tracing::debug!(%error, "cannot read which node may write, retrying");
@@ -420,19 +421,25 @@ async fn keep_open(gate: Weak<WriteGate>, own: Entry) {
             }
         };
 
+        // A missing entry proves no takeover, but it lets any node write at once (rule 6).
+        let is_own = is_same(found.as_ref(), Some(&own));
+        let phase = if is_own { Phase::Open(start) } else { Phase::Lost };
+
         // The gate may have been closed during the read, and must then stay closed.
         gate.state.send_modify(|state| {
             if matches!(state.phase, Phase::Open(_)) {
                 state.phase = phase;
             }
         });
-        if matches!(phase, Phase::Taken) {
-            tracing::warn!(
+        match found {
+            Some(_) if is_own => continue,
+            Some(_) => tracing::warn!(
                 "another node has taken over the storage, so this node stops writing; if this \
                  repeats, give all nodes the same HA lock"
-            );
-            return;
+            ),
+            None => tracing::warn!("{}", no_entry().message),
         }
+        return;
     }
 }
 
@@ -448,6 +455,12 @@ pub fn is_gate_taken(error: &Error) -> bool {
 
 fn not_writer() -> Error {
     Error { retryable: false, ..Error::new(ErrorKind::Unavailable, NOT_WRITER) }
+}
+
+fn no_entry() -> Error {
+    let message = "the entry core/writer is missing, so this node stops writing until it has stored \
+                   the entry again; check that nothing else deletes entries of the storage";
+    Error::new(ErrorKind::Unavailable, message)
 }
 
 fn no_answer() -> Error {

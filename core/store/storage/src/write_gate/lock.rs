@@ -8,7 +8,7 @@ use plugin_api::{HaLock, Op, Result, key::LOCK_KEY};
 
 use super::{Phase, WriteGate};
 
-/// An HA lock whose release closes the write gate, and which is lost when the gate is taken. Test
+/// An HA lock whose release closes the write gate, and which is lost together with the gate. Test
 /// locks have other keys, and are not tied to the gate.
 pub(super) struct TiedLock {
     gate: Arc<WriteGate>,
@@ -47,9 +47,8 @@ impl HaLock for TiedLock {
         owner: &str,
         ttl: Duration,
     ) -> Result<Option<Duration>> {
-        // Another node has taken the gate, so this node must step down even if it still has the
-        // lock.
-        if key == LOCK_KEY && matches!(self.gate.state.borrow().phase, Phase::Taken) {
+        // A node that has lost the gate must step down even if it still has the lock.
+        if key == LOCK_KEY && matches!(self.gate.state.borrow().phase, Phase::Lost) {
             return Ok(None);
         }
         self.lock.renew(op, key, owner, ttl).await

@@ -163,6 +163,19 @@ async fn a_handover_during_the_takeover_is_no_lost_contest() {
 }
 
 #[tokio::test]
+async fn a_gate_whose_entry_is_missing_stops_writing_and_opens_again() {
+    let backend = Arc::new(Recording::default());
+    let gate = open_gate(&backend).await;
+
+    backend.data.delete(op(), WRITER_KEY).await.unwrap();
+    testkit::poll::until("the gate stops writing", async || !gate.is_open()).await;
+    gate.put(op(), KEY, "fenced".into()).await.unwrap_err();
+
+    gate.open("next".to_owned()).await.unwrap();
+    gate.put(op(), KEY, "written".into()).await.unwrap();
+}
+
+#[tokio::test]
 async fn a_gate_that_is_freed_while_it_opens_ends_closed() {
     let backend = Arc::new(Recording::default());
     let gate = open_gate(&backend).await;
