@@ -164,7 +164,7 @@ impl AutoSeal {
         let seal = record.name();
         let trusted = self.trusted.lock().clone();
         match trusted {
-            Some(trusted) if self.unwrap_blob(&trusted).await.is_ok() => {
+            Some(trusted) if self.can_unwrap(&trusted).await? => {
                 tracing::warn!(
                     %seal,
                     %error,

@@ -131,14 +131,18 @@ impl RetiredKeys {
         }
     }
 
-    /// Removes the key that has wrapped `new` from the list. Also removes a key with the same ID if
-    /// the provider has a temporary error.
-    pub(crate) async fn reinstate(&mut self, provider: &AutoSeal, new: &BlobInfo) {
-        for retired in std::mem::take(&mut self.blobs) {
-            if has_same_key(provider, &retired, new).await == Ok(false) {
-                self.blobs.push(retired);
+    /// Removes the key that has wrapped `new` from the list. Fails and changes nothing if the
+    /// provider has a temporary error.
+    pub(crate) async fn reinstate(&mut self, provider: &AutoSeal, new: &BlobInfo) -> Result<()> {
+        let mut others = Vec::new();
+        for retired in &self.blobs {
+            if !has_same_key(provider, retired, new).await? {
+                others.push(retired.clone());
             }
         }
+
+        self.blobs = others;
+        Ok(())
     }
 }
 

@@ -128,14 +128,13 @@ impl<'t> Draft<'t> {
         let on_retired = self.on_retired;
         let retired = self.retired_keys().await?;
         if on_retired == OnRetired::Reinstate {
-            retired.reinstate(provider, new).await;
+            retired.reinstate(provider, new).await?;
         } else if retired.is_return_to_retired_key(provider, stored.as_ref(), new).await? {
             return Err(Error::retired(stored.as_ref(), new));
         }
 
-        // If the provider cannot tell whether the keys differ, the stored key is not retired.
         if let Some(stored) = stored
-            && !has_same_key(provider, &stored, new).await.unwrap_or(true)
+            && !has_same_key(provider, &stored, new).await?
         {
             retired.add(stored);
         }

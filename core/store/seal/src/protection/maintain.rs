@@ -208,6 +208,9 @@ impl Draft<'_> {
     }
 
     /// Reports whether the key that has wrapped a blob also wraps the record of an enabled seal.
+    ///
+    /// A KMS that is down counts as no user, because its outage must not delay the removal of
+    /// another seal. A seal may keep a retired key that it already uses.
     async fn uses_key(&self, seals: &Configuration, blob: &BlobInfo) -> bool {
         for seal in seals.enabled() {
             if let Some(provider) = &seal.provider

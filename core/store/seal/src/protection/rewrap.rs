@@ -66,8 +66,7 @@ impl Protection {
 
                 let before = seals.blob(&draft.before, seal);
                 if let Some(new) = seals.blob(&draft.records, seal)
-                    && retired.is_return_to_retired_key(&provider, before.as_ref(), &new).await
-                        == Ok(true)
+                    && retired.is_return_to_retired_key(&provider, before.as_ref(), &new).await?
                 {
                     warning = Some(return_warning(name, before, &new));
                 }

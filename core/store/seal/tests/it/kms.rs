@@ -15,6 +15,7 @@ pub(crate) struct Kms {
     is_down: AtomicBool,
     is_disabled: AtomicBool,
     is_throttled: AtomicBool,
+    throttles_foreign: AtomicBool,
     unwraps: AtomicUsize,
     wraps_left: AtomicUsize,
 }
@@ -28,6 +29,7 @@ impl Kms {
             is_down: AtomicBool::default(),
             is_disabled: AtomicBool::default(),
             is_throttled: AtomicBool::default(),
+            throttles_foreign: AtomicBool::default(),
             unwraps: AtomicUsize::default(),
             wraps_left: AtomicUsize::new(usize::MAX),
         })
@@ -45,6 +47,11 @@ impl Kms {
     /// Makes each unwrap request to the test KMS fail with a temporary error.
     pub(crate) fn set_throttled(&self, is_throttled: bool) {
         self.is_throttled.store(is_throttled, SeqCst);
+    }
+
+    /// Makes the test KMS fail with a temporary error only for the values of other keys.
+    pub(crate) fn throttle_foreign_values(&self, throttles: bool) {
+        self.throttles_foreign.store(throttles, SeqCst);
     }
 
     /// Returns and resets the number of unwrap requests to the test KMS.
@@ -97,6 +104,9 @@ impl Seal for Kms {
         }
         let (&nonce, ciphertext) = blob.ciphertext.split_first_chunk().unwrap();
         let opened = self.key.open_secret(nonce, aad, ciphertext);
-        opened.map_err(|_| Error::new(ErrorKind::PermissionDenied, "another key has wrapped this"))
+        opened.map_err(|_| match self.throttles_foreign.load(SeqCst) {
+            true => Error::new(ErrorKind::Unavailable, "the KMS has too many requests"),
+            false => Error::new(ErrorKind::PermissionDenied, "another key has wrapped this"),
+        })
     }
 }

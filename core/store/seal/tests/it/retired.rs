@@ -161,6 +161,30 @@ async fn a_new_key_may_repeat_the_ids_of_a_lost_one() {
 }
 
 #[tokio::test]
+async fn a_rewrap_during_an_outage_neither_forgets_a_retired_key_nor_spares_the_replaced_one() {
+    let [first, second] = [Kms::new(), Kms::new()];
+    let store = start(vec![configured("kms", &first)]).await;
+    store.protection.configure(vec![configured("kms", &second)]);
+    let name = SealName::new("kms").unwrap();
+
+    // Both keys have the ID "1". The first rewrap asks for the stored key, and the second one for
+    // the retired key.
+    for _ in 0..2 {
+        second.throttle_foreign_values(true);
+        let transaction = store.barrier.begin();
+        let failed = store.protection.rewrap(&name, store.storage(), &store.barrier, &transaction);
+        let error = failed.await.unwrap_err();
+        assert!(matches!(&error, Error::Seal(cause) if cause.retryable), "{error}");
+        drop(transaction);
+
+        second.throttle_foreign_values(false);
+        assert_eq!(rewrap(&store).await, None);
+    }
+
+    assert_eq!(follow(&store, vec![configured("renamed", &first)]).await, [retired("1")]);
+}
+
+#[tokio::test]
 async fn a_standby_does_not_undo_the_replacement_of_a_seal_but_an_operator_can() {
     let [old, new, spare] = ["kms", "new", "spare"].map(|name| configured(name, &Kms::new()));
     let all = vec![old.clone(), new.clone(), spare.clone()];

@@ -87,7 +87,8 @@ impl Draft<'_> {
         }
     }
 
-    /// Returns the combined recovery key. Returns `None` if nobody can decrypt it any more.
+    /// Returns the combined recovery key. Returns `None` if nobody can decrypt it any more. Fails
+    /// if the provider has a temporary error.
     pub(super) async fn recovery_key(
         &self,
         provider: Option<&AutoSeal>,
@@ -104,9 +105,6 @@ impl Draft<'_> {
         let Some(provider) = provider else { return Ok(None) };
         match provider.unwrap_blob(&blob).await {
             Ok(key) => Ok(Some(key.value)),
-            // Operators can still use the recovery keys, because the verifier is enough to check
-            // them.
-            Err(_) if self.is_confirmed(&recovery.config) => Ok(None),
             Err(Error::Seal(error)) if !error.retryable => Ok(None),
             Err(error) => Err(error),
         }
@@ -116,13 +114,20 @@ impl Draft<'_> {
     /// Shamir seal become recovery keys of an auto-unseal.
     pub(crate) async fn promote(&mut self, index: usize, seals: &Configuration) -> Result<()> {
         // This comes first, because it needs the key or the provider of the previous main seal.
-        let mut recovery_key = self.recovery_key(seals.main_provider(&self.records)).await?;
+        let has_verifier =
+            self.records.recovery.as_ref().is_some_and(|it| self.is_confirmed(&it.config));
+        let mut recovery_key = match self.recovery_key(seals.main_provider(&self.records)).await {
+            // The KMS of a removed seal may be gone for good. Operators can still use the recovery
+            // keys, because the verifier is enough to check them.
+            Err(Error::Seal(_)) if has_verifier => None,
+            result => result?,
+        };
 
         // The successor may be the old main seal under another name, so its provider may unwrap the
         // recovery key.
         if recovery_key.is_none()
+            && has_verifier
             && let Some(recovery) = &self.records.recovery
-            && self.is_confirmed(&recovery.config)
             && let Some(record) = self.records.others.get(index)
             && let Some(seal) = seals.owner(&self.records, record)
         {

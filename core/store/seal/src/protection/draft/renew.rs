@@ -191,7 +191,7 @@ impl Draft<'_> {
         // Without an envelope, a new root key can leave the recovery key under an older version.
         if let Some(recovery) = self.records.recovery_blob(record)
             && recovery.key_id() != stored.key_id()
-            && provider.can_unwrap(&recovery).await == Ok(true)
+            && provider.can_unwrap(&recovery).await?
         {
             return Ok(false);
         }
