@@ -10,7 +10,7 @@ use bytes::Bytes;
 use http::{Method, Request, Response, Uri, header};
 use outbound::{BoundedClient, Limits, Pause, Proxies, Resolver};
 use plugin_api::{Error, ErrorKind, Op, Result};
-use serde::Deserialize;
+use serde::{Deserialize, de::IgnoredAny};
 use watched::{Files, Watched};
 
 use crate::{
@@ -67,6 +67,15 @@ pub(crate) struct ApiRequest<'a> {
     pub(crate) suffix: String,
     /// JSON, which is a merge patch for the method `PATCH`, or nothing.
     pub(crate) body: Bytes,
+}
+
+/// The fields that each response of the API server has, also a refusal.
+#[derive(Deserialize)]
+struct TypeMeta {
+    #[serde(rename = "apiVersion")]
+    _api_version: IgnoredAny,
+    #[serde(rename = "kind")]
+    _kind: IgnoredAny,
 }
 
 /// The body of a refusal.
@@ -139,6 +148,7 @@ impl Client {
     }
 
     /// Sends a request once, after a requested pause, and returns the response with any status.
+    /// Fails if the response is not from the API server.
     pub(crate) async fn exchange(&self, op: Op, call: &ApiRequest<'_>) -> Result<Response<Bytes>> {
         let ApiRequest {
             resource: Resource { group, name },
@@ -170,7 +180,13 @@ impl Client {
         self.pause.wait(op, "the Kubernetes API server").await?;
         let response = connection.http.send(request).await?;
         let header = |name| response.headers().get(name)?.to_str().ok();
-        self.pause.note(response.status().as_u16(), header);
+        let status = response.status().as_u16();
+        self.pause.note(status, header);
+
+        if serde_json::from_slice::<TypeMeta>(response.body()).is_err() {
+            let service = format!("the Kubernetes API server {}", self.server);
+            return Err(outbound::foreign_response(&service, status));
+        }
         Ok(response)
     }
 
@@ -201,7 +217,9 @@ impl Client {
              {reason}; {remedy}",
             self.server
         );
-        Error::new(kind, text)
+        // After a timeout or a failure of its own, the API server may still complete a write.
+        let maybe_applied = call.method != Method::GET && status.is_server_error();
+        Error { maybe_applied, ..Error::new(kind, text) }
     }
 }
 

@@ -94,10 +94,17 @@ impl Client {
         let status = response.status().as_u16();
         match status {
             200..300 => Ok(Some(response.into_body())),
+            404 if !is_about_lease(response.body()) => Err(self.refusal(call, &response)),
             _ if expected.contains(&status) => Ok(None),
             _ => Err(self.refusal(call, &response)),
         }
     }
+}
+
+/// Reports whether a refusal names a Lease. An unknown path also has the status 404.
+fn is_about_lease(body: &[u8]) -> bool {
+    let status: Value = serde_json::from_slice(body).unwrap_or_default();
+    status.pointer("/details/kind").and_then(Value::as_str) == Some(LEASES.name)
 }
 
 fn parse(body: &[u8]) -> Result<Object> {

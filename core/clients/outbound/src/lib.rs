@@ -22,5 +22,5 @@ pub use crate::{
     proxy::{PlainProxies, Proxies},
     retries::Retries,
     server_name::with_server_name,
-    text::excerpt,
+    text::{excerpt, foreign_response},
 };
