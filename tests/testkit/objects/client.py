@@ -1,9 +1,10 @@
 """A client of S3, Azure Blob Storage and GCS, with which tests look into a bucket on loopback.
 
-Usage: client.py CLOUD ADDRESS IDENTITY SECRET create|version|lock|names|get|put BUCKET [NAME]
+Usage: client.py CLOUD ADDRESS IDENTITY SECRET create|version|lock|count|names|get|put BUCKET [NAME]
 
 `put` reads the standard input. `get` ends with status 3 if the object is missing. `names` ends each name with NUL.
 In S3, `version` turns on versioning, and `lock` creates a bucket whose Object Lock keeps each version for a day.
+`count` prints the number of versions and delete markers of an object.
 """
 
 import base64
@@ -90,6 +91,9 @@ def main(client, command, bucket, name=None):
     elif command == "lock":
         succeeded(client.send("PUT", bucket, aws_headers={"x-amz-bucket-object-lock-enabled": "true"}))
         succeeded(client.send("PUT", bucket, {"object-lock": ""}, OBJECT_LOCK))
+    elif command == "count":
+        page = ElementTree.fromstring(succeeded(client.send("GET", bucket, {"versions": "", "prefix": name})))
+        print(sum(key.text == name for key in page.iterfind("*/{*}Key")))
     elif command == "names":
         sys.stdout.buffer.write("".join(f"{name}\0" for name in client.names(bucket)).encode())
     elif command == "put":

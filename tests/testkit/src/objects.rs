@@ -104,7 +104,7 @@ impl Service {
     /// Starts MinIO, and creates [`BUCKET`] with versioning. Only slow tests have this program.
     pub fn minio() -> Self {
         let service = Self::launch_program(Cloud::S3, Software::Minio);
-        succeeded(service.client(&["version", BUCKET], &[]));
+        service.enable_versioning(BUCKET);
         service
     }
 
@@ -178,6 +178,17 @@ impl Service {
     /// Creates a bucket or container.
     pub fn create_bucket(&self, name: &str) {
         succeeded(self.client(&["create", name], &[]));
+    }
+
+    /// Turns on versioning for a bucket of S3.
+    pub fn enable_versioning(&self, bucket: &str) {
+        succeeded(self.client(&["version", bucket], &[]));
+    }
+
+    /// Returns the number of versions and delete markers of an object in S3, up to 1,000.
+    pub fn count_versions(&self, bucket: &str, name: &str) -> usize {
+        let text = String::from_utf8(succeeded(self.client(&["count", bucket, name], &[])));
+        text.unwrap().trim().parse().unwrap()
     }
 
     /// Creates a bucket with Object Lock and a default retention, in MinIO or Ceph.
