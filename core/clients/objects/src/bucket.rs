@@ -7,11 +7,13 @@ use std::{
 
 use object_store::{ObjectStore, ObjectStoreExt, list::PaginatedListStore, path::Path};
 use outbound::{Pause, Resolver};
-use plugin_api::{EnvironmentLookup, Error, Op, Result, Settings};
+use plugin_api::{EnvironmentLookup, Error, ErrorKind, Op, Result, Settings};
 
 use crate::{
-    Cloud, failure,
+    Cloud,
+    failure::{self, Failure},
     service::{self, Context},
+    transport::UnconfirmedDeletion,
 };
 
 /// Default time after which the operating system gives up data that the service has not
@@ -116,15 +118,37 @@ impl Bucket {
 
     /// Deletes an object. Succeeds if the object is missing.
     pub async fn delete(&self, path: &Path) -> object_store::Result<()> {
+        match self.send_deletion(path).await {
+            Err(object_store::Error::NotFound { .. }) => Ok(()),
+            Err(error) if failure::find::<UnconfirmedDeletion>(&error).is_some() => {
+                self.confirm_deletion(path).await
+            }
+            result => result,
+        }
+    }
+
+    async fn send_deletion(&self, path: &Path) -> object_store::Result<()> {
         #[cfg(feature = "azure")]
         if let Some(container) = &self.container {
             return container.delete(path).await;
         }
+        self.store.delete(path).await
+    }
 
-        match self.store.delete(path).await {
-            Err(object_store::Error::NotFound { .. }) => Ok(()),
-            result => result,
-        }
+    /// Fails unless the service says that an object is missing. Only its response to `GET` has a
+    /// body that says so.
+    async fn confirm_deletion(&self, path: &Path) -> object_store::Result<()> {
+        let error = match self.store.get(path).await {
+            Err(object_store::Error::NotFound { .. }) => return Ok(()),
+            Err(error) => failure::cause(&error),
+            Ok(_) => {
+                let message = "the object still exists; check any proxy in front of the service";
+                Error::new(ErrorKind::Unavailable, message)
+            }
+        };
+
+        let source = Box::new(Failure(error.maybe_applied()));
+        Err(object_store::Error::Generic { store: "deletion", source })
     }
 
     /// Converts the error of a request to a sentence with a remedy and without secrets. `action`

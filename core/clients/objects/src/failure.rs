@@ -27,13 +27,13 @@ const REGION_CODES: [&str; 2] =
 #[error("{0}")]
 pub(crate) struct Failure(pub(crate) Error);
 
-/// Reports whether an error response is an ordinary outcome, which `object_store` must see: a
-/// missing object or a failed condition. `code` is empty in the response to `HEAD`.
+/// Reports whether a service's error response is an ordinary outcome, which `object_store` must
+/// see: a missing object or a failed condition. `code` is empty if the response has none.
 pub(crate) fn is_ordinary_outcome(status: u16, code: &str) -> bool {
     matches!(
         (status, code),
         (304, _)
-            | (404, "" | "NoSuchKey" | "BlobNotFound")
+            | (404, "NoSuchKey" | "BlobNotFound")
             | (409, "BlobAlreadyExists" | "ConditionalRequestConflict")
             | (412, "" | "PreconditionFailed" | "ConditionNotMet")
     )
@@ -80,6 +80,25 @@ pub(crate) fn of_response(status: u16, code: &str) -> Error {
     Error { maybe_applied: kind == Unavailable && status >= 500, ..Error::new(kind, message) }
 }
 
+/// Returns the error for a response that is not the service's own. A proxy may have passed the
+/// request on before it answered, so a write may have been applied.
+pub(crate) fn of_foreign_response(status: u16) -> Error {
+    let message = format!(
+        "the response with status {status} is not from an object storage; check the endpoint, any \
+         proxy in front of it, and that the service is running"
+    );
+    Error::new(ErrorKind::Unavailable, message).maybe_applied()
+}
+
+/// Returns the cause of an error of `object_store` that has this type.
+pub(crate) fn find<T: StdError + 'static>(error: &object_store::Error) -> Option<&T> {
+    chain(error).find_map(|cause| cause.downcast_ref())
+}
+
+fn chain(error: &object_store::Error) -> impl Iterator<Item = &(dyn StdError + 'static)> {
+    successors(Some(error as &(dyn StdError + 'static)), |&error| error.source())
+}
+
 /// Returns the error for a request without a complete response.
 pub(crate) fn of_connection(context: &str, error: &(dyn StdError + 'static)) -> Error {
     let mut error = outbound::connection_error(context, error);
@@ -92,11 +111,10 @@ pub(crate) fn of_connection(context: &str, error: &(dyn StdError + 'static)) -> 
 
 /// Converts an error of `object_store`. Sets `maybe_applied` as if the request were a write.
 pub(crate) fn cause(error: &object_store::Error) -> Error {
-    let chain = || successors(Some(error as &(dyn StdError + 'static)), |&error| error.source());
-    if let Some(Failure(error)) = chain().find_map(|it| it.downcast_ref::<Failure>()) {
+    if let Some(Failure(error)) = find::<Failure>(error) {
         return error.clone();
     }
-    if let Some(error) = chain().find_map(|it| it.downcast_ref::<HttpError>()) {
+    if let Some(error) = find::<HttpError>(error) {
         return of_connection("the response is incomplete", error).maybe_applied();
     }
 
@@ -108,7 +126,7 @@ pub(crate) fn cause(error: &object_store::Error) -> Error {
             (ErrorKind::Conflict, "another writer has changed the object; try again")
         }
         _ => {
-            let cause = chain().last().map(ToString::to_string).unwrap_or_default();
+            let cause = chain(error).last().map(ToString::to_string).unwrap_or_default();
             let message = format!(
                 "{}; check the credentials, and that the endpoint is an object storage",
                 outbound::excerpt(&cause)

@@ -12,6 +12,7 @@ mod bucket;
 mod declaration;
 mod failure;
 mod provider;
+mod response;
 mod service;
 mod storage;
 mod transport;

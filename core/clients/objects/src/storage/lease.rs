@@ -6,7 +6,7 @@
 //! 1. Before its first read, a server waits until the object is missing, released, or unchanged for
 //!    the time to live. If the object is renewed instead, the storage does not open.
 //! 2. Before its first write, a server replaces exactly the object that it has seen, and then renews
-//!    it in the same way. If this fails, another server may have written, and this one stops.
+//!    it in the same way. If it finds the record of another server instead, it stops for good.
 //! 3. A server renews after a third of the time to live, and gives up its writes after two thirds.
 //!    The last third is for requests that are still on their way.
 //!
@@ -15,6 +15,7 @@
 
 mod holder;
 mod record;
+mod refresh;
 
 use std::{
     collections::BTreeSet,
@@ -83,6 +84,8 @@ struct State {
     failure: Option<Error>,
     /// Whether another server has taken the lease. This is final.
     is_lost: bool,
+    /// The time since which each read has found the object missing.
+    missing_since: Option<Instant>,
     /// Keys of the writes that had no answer when the lease ran out, since the last renewal.
     late_keys: BTreeSet<String>,
 }
@@ -91,6 +94,8 @@ struct State {
 pub(super) struct Lease {
     remote: Remote,
     path: Path,
+    /// Prefix of all objects of the storage.
+    root: String,
     /// Temporary object for the check of conditional writes.
     probe: Path,
     holder: Arc<Holder>,
@@ -123,6 +128,7 @@ impl Lease {
     ) -> Result<Self> {
         let mut lease = Self {
             path: names.internal("owner"),
+            root: names.folder(""),
             probe: names.internal(&format!("probe-{}", random_id())),
             seen: tokio::sync::Mutex::default(),
             state: Mutex::default(),
@@ -387,24 +393,6 @@ impl Lease {
             self.remote.url()
         );
         Err(Error::new(ErrorKind::Unavailable, message))
-    }
-
-    /// Reads the object again, and notes the loss of the lease if another server has changed it.
-    /// This server may have changed it, by a write whose answer was lost.
-    async fn refresh(&self, op: Op, seen: &mut Option<Seen>) -> Result<()> {
-        let found = self.remote.get(op, &self.path).await?.map(Seen::from);
-
-        let content = found.as_ref().map(|found| &found.content);
-        let record = content.and_then(|content| self.parse(content).ok());
-        let is_own = record.is_some_and(|record| record.holder == self.id());
-        let is_unchanged = content == seen.as_ref().map(|seen| &seen.content);
-
-        if is_own || is_unchanged {
-            *seen = found;
-        } else {
-            self.state.lock().is_lost = true;
-        }
-        self.check_not_lost()
     }
 
     /// Fails with `conflict` if another server has taken the lease. Once the storage has written,

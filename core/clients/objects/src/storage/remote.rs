@@ -100,7 +100,15 @@ impl Remote {
 
     /// Returns the ETag or generation of an object.
     pub(super) async fn head(&self, op: Op, path: &Path) -> Result<Option<UpdateVersion>> {
-        let request = async { unless_missing(self.bucket.store().head(path).await) };
+        let store = self.bucket.store();
+        let request = async {
+            match store.head(path).await {
+                Ok(found) => Ok(Some(found)),
+                // A response to `HEAD` has no body, so only `GET` can show that the object is
+                // missing, or why the service has refused.
+                Err(_) => unless_missing(store.get(path).await.map(|found| found.meta)),
+            }
+        };
         Ok(self.run(op, Action::Read, path.as_ref(), request).await?.map(tag))
     }
 

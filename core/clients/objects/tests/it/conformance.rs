@@ -14,7 +14,7 @@ use testkit::objects::{ACCOUNT_KEY, BUCKET, Cloud, EMAIL, SECRET_KEY, Service};
 use tokio::{task::JoinSet, time::sleep};
 
 use crate::{
-    layout, lease,
+    layout, lease, proxies,
     support::{op, open_with, provider, refusal, text, with},
 };
 
@@ -137,6 +137,7 @@ async fn check_layout_and_lease(ObjectFactory { cloud, service, .. }: &ObjectFac
     lease::check_exclusion(*cloud, service).await;
     layout::check_fixture(*cloud, service).await;
     layout::check_order(*cloud, service).await;
+    proxies::check_replies(*cloud, service).await;
 }
 
 /// Checks the concurrent swaps of the case B17, but accepts any error for the losers.

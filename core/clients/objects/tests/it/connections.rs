@@ -42,7 +42,7 @@ async fn answer(stream: impl AsyncRead + AsyncWrite + Unpin, requests: Arc<Mutex
             (400, "<ErrorResponse><Error><Code>Throttling</Code></Error></ErrorResponse>")
         }
         _ if head.contains("list-type=2") => (200, "<ListBucketResult/>"),
-        _ if head.contains("%21%21owner") => (404, ""),
+        _ if head.contains("%21%21owner") => (404, "<Error><Code>NoSuchKey</Code></Error>"),
         _ => (403, "<Error><Code>AccessDenied</Code><Message>s3cret</Message></Error>"),
     };
     requests.lock().push_str(&head.to_lowercase());

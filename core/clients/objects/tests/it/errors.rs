@@ -23,7 +23,7 @@ async fn a_refusal_says_whether_the_write_may_have_happened() {
         (503, "SlowDown", RateLimited, false),
         (503, "ServerBusy", RateLimited, false),
         (400, "KMS.ThrottlingException", RateLimited, false),
-        (503, "", Unavailable, true),
+        (503, "ServiceUnavailable", Unavailable, true),
         (500, "InternalError", Unavailable, true),
         (403, "AccessDenied", PermissionDenied, false),
         (400, "ExpiredToken", Unauthenticated, false),

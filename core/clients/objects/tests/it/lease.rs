@@ -12,7 +12,7 @@ use serde_json::json;
 use testkit::objects::{BUCKET, Cloud, Service};
 use testkit::poll::until;
 
-use crate::support::{op, open, open_with, provider, put, refusal, text, with};
+use crate::support::{bucket, op, open, open_with, provider, put, refusal, text, with};
 
 const SHORT: (&str, &str) = ("lease_ttl", "3s");
 const CLUSTER: (&str, &str) = ("ha_enabled", "true");
@@ -155,6 +155,70 @@ async fn a_damaged_lease_has_a_remedy() {
     let service = Service::start(Cloud::Gcs);
     service.put(BUCKET, "!!owner", b"{");
     refusal(open(Cloud::Gcs, &service, &[]).await, ErrorKind::Corrupt, "delete this object");
+}
+
+async fn delete_object(service: &Service, name: &str) {
+    bucket(Cloud::Gcs, service.settings(BUCKET)).await.delete(&name.into()).await.unwrap();
+}
+
+/// Waits until the health check reports an outage with this text, which does not stop a server.
+async fn until_unavailable(storage: &dyn Storage, text: &str) {
+    until(text, async || {
+        let Err(error) = storage.health(op()).await else { return false };
+        assert!(!matches!(error.kind, ErrorKind::Conflict | ErrorKind::Corrupt), "{error}");
+        error.kind == ErrorKind::Unavailable && error.message.contains(text)
+    })
+    .await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_server_waits_while_its_lease_is_damaged_and_stores_a_missing_one_again() {
+    let service = Service::start(Cloud::Gcs);
+    let (_proxy, storage) = proxied(&service).await;
+
+    service.put(BUCKET, "!!owner", b"<html>");
+    until_unavailable(&*storage, "is damaged").await;
+    until("the writes stop", async || put(&*storage, "k", "old").await.is_err()).await;
+
+    delete_object(&service, "!!owner").await;
+    put_patiently(&*storage, "k", "new").await;
+    until("the health is good", async || storage.health(op()).await.is_ok()).await;
+    refusal(open(Cloud::Gcs, &service, &[]).await, ErrorKind::Conflict, "in use by another server");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_replaced_server_does_not_take_a_deleted_lease_from_its_successor() {
+    let service = Service::start(Cloud::Gcs);
+    let (proxy, old) = proxied(&service).await;
+    proxy.black_hole();
+    let new = open(Cloud::Gcs, &service, &[SHORT]).await.unwrap();
+    put_patiently(&*new, "k", "new").await;
+
+    delete_object(&service, "!!owner").await;
+    proxy.reset();
+    until("the old server notices the new one", async || {
+        put(&*old, "k", "late").await.unwrap_err().message.contains(TAKEN)
+    })
+    .await;
+    assert_eq!(text(&*new, "k").await.unwrap(), "new");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_node_waits_while_its_bucket_is_empty() {
+    let service = Service::start(Cloud::Gcs);
+    let active = open(Cloud::Gcs, &service, &[CLUSTER]).await.unwrap();
+    put(&*active, "k", "v").await.unwrap();
+    active.close().await.unwrap();
+    let standby = open(Cloud::Gcs, &service, &[CLUSTER]).await.unwrap();
+
+    delete_object(&service, "!!owner").await;
+    delete_object(&service, "k").await;
+    until_unavailable(&*standby, "so is all data").await;
+    refusal(put(&*standby, "other", "v").await, ErrorKind::Unavailable, "so is all data");
+
+    service.put(BUCKET, "k", b"v");
+    standby.health(op()).await.unwrap();
+    put(&*standby, "other", "v").await.unwrap();
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -13,6 +13,8 @@ mod layout;
 #[cfg(test)]
 mod lease;
 #[cfg(test)]
+mod proxies;
+#[cfg(test)]
 mod services;
 #[cfg(test)]
 mod support;

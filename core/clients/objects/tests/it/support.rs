@@ -3,7 +3,7 @@
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use bytes::Bytes;
-use objects::ObjectProvider;
+use objects::{Bucket, ObjectProvider};
 use plugin_api::{Error, ErrorKind, Op, Provider, Result, Settings, Storage};
 use testkit::objects::{BUCKET, Cloud, Service};
 
@@ -13,15 +13,23 @@ pub(crate) fn op() -> Op {
     Op::within(Duration::from_secs(100))
 }
 
-/// Returns a provider that sees only these environment variables. It counts as one server.
-pub(crate) fn provider(cloud: Cloud, variables: Pairs<'_>) -> ObjectProvider {
-    let cloud = match cloud {
+fn api(cloud: Cloud) -> objects::Cloud {
+    match cloud {
         Cloud::S3 => objects::Cloud::S3,
         Cloud::Azure => objects::Cloud::Azure,
         Cloud::Gcs => objects::Cloud::Gcs,
-    };
+    }
+}
+
+/// Returns the client of a bucket, without a storage on top. It sees no environment variables.
+pub(crate) async fn bucket(cloud: Cloud, settings: BTreeMap<String, String>) -> Bucket {
+    Bucket::open(api(cloud), &mut Settings::new(settings), Arc::new(|_: &str| None)).await.unwrap()
+}
+
+/// Returns a provider that sees only these environment variables. It counts as one server.
+pub(crate) fn provider(cloud: Cloud, variables: Pairs<'_>) -> ObjectProvider {
     let variables = with(BTreeMap::new(), variables);
-    ObjectProvider::new(cloud, Arc::new(move |name: &str| variables.get(name).cloned()))
+    ObjectProvider::new(api(cloud), Arc::new(move |name: &str| variables.get(name).cloned()))
 }
 
 pub(crate) fn with(mut all: BTreeMap<String, String>, more: Pairs<'_>) -> BTreeMap<String, String> {
