@@ -298,7 +298,7 @@ fn log_loss(node: &Weak<Node>, loss: &LockLoss) {
 
 fn describe(loss: &LockLoss) -> String {
     match loss {
-        LockLoss::Taken => "another node holds the HA lock".to_owned(),
+        LockLoss::Taken => "another node holds the HA lock, or its record is gone".to_owned(),
         LockLoss::Expired(error) => format!("the HA lock has expired: {error}"),
     }
 }

@@ -3,9 +3,10 @@
 
 use std::sync::{Arc, Weak};
 
-use activation::{Active, Invalidation, background::StepResult, errors::is_deposed};
+use activation::{ACTIVATION, Active, Invalidation, background::StepResult, errors::is_deposed};
 use barrier::Claim;
 use logical::{Error, Result};
+use mount::view::translate;
 use supervision::{
     cluster::sharing::turn,
     facts::{
@@ -68,6 +69,10 @@ impl Node {
             Invalidation::Deposed if self.facts.watches_for_rollback() => {
                 self.reopen(invalid).await
             }
+            // A single server goes on if the storage has its claim again.
+            Invalidation::Deposed if !self.has_ha() && !self.has_other_claim(invalid).await? => {
+                self.reopen(invalid).await
+            }
             Invalidation::Deposed => {
                 self.yield_to_other_node(invalid);
                 Ok(())
@@ -75,7 +80,22 @@ impl Node {
         }
     }
 
-    /// Ends an activation whose storage another node has taken over. A single server seals itself.
+    /// Reports whether the stored claim is that of another activation. Fails if the claim is
+    /// missing or cannot be decrypted, because that proves no takeover.
+    async fn has_other_claim(&self, invalid: &Active) -> Result<bool> {
+        let found = invalid.barrier.find_claim(ACTIVATION).await.map_err(translate)?;
+        let Some(owner) = found.owner() else {
+            self.facts.checks.lock().has_failed_reload = true;
+            let why = "the entry core/activation is missing or corrupt, so this server waits for it; \
+                       check the storage backend, or restart the server after an offline restore \
+                       or a repair";
+            return Err(Error::unavailable(why, "the storage has no valid claim"));
+        };
+        Ok(invalid.claim.as_ref().is_none_or(|own| own.owner() != owner))
+    }
+
+    /// Ends an activation that the storage no longer accepts. A node of a cluster competes for the
+    /// HA lock again. A single server has read the claim of another server, and seals itself.
     fn yield_to_other_node(&self, invalid: &Arc<Active>) {
         let state = self.facts.state.load_full();
         let State::Active(activation) = &*state else { return };
@@ -85,8 +105,8 @@ impl Node {
 
         if self.has_ha() {
             tracing::warn!(
-                "this node steps down, because another node has taken over the storage, or a \
-                 rollback has undone its activation"
+                "this node steps down, because another node has taken over the storage, or the \
+                 storage has lost its activation"
             );
 
             // This node has lost the storage although it still holds its lock, so the other node
@@ -151,6 +171,9 @@ impl Node {
                 Ok(if is_installed { Reloaded::Active } else { Reloaded::NoLongerActive })
             }
             Err(error) if is_deposed(&error) => {
+                if !self.has_ha() && !self.has_other_claim(retired).await? {
+                    return Err(error);
+                }
                 self.yield_to_other_node(retired);
                 Ok(Reloaded::NoLongerActive)
             }

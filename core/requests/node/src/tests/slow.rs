@@ -3,8 +3,10 @@
 
 use std::{sync::Arc, time::Duration};
 
+use activation::{ACTIVATION, storage_calls::op};
 use audit::{DeclaredDevice, DeviceOptions};
 use logical::{Code, Operation};
+use plugin_api::Storage;
 use seal::Protection;
 use serde_json::json;
 
@@ -126,6 +128,28 @@ async fn a_server_whose_storage_is_taken_over_is_sealed() {
     first.check(write(), Err(Code::Unavailable)).await;
     first.check(TestRequest::new(READ, "kv/a"), Err(Code::Sealed)).await;
     second.check(write(), Ok(("", json!({})))).await;
+}
+
+/// Checks that a missing or corrupt claim (fencing token) stops all requests, but does not count as
+/// a takeover.
+#[tokio::test]
+async fn a_server_without_a_valid_claim_waits_and_recovers() {
+    let server = start().await;
+    let write = || TestRequest::new(WRITE, "kv/a").with(json!({"k": "w"}));
+
+    for corrupt in [None, Some("<html>")] {
+        let claim = server.storage.get(op(), ACTIVATION).await.unwrap().unwrap();
+        match corrupt {
+            Some(value) => server.storage.put(op(), ACTIVATION, value.into()).await.map(drop),
+            None => server.storage.delete(op(), ACTIVATION).await,
+        }
+        .unwrap();
+        server.check(write(), Err(Code::Unavailable)).await;
+        server.check(TestRequest::new(READ, "kv/a"), Err(Code::Unavailable)).await;
+
+        server.storage.put(op(), ACTIVATION, claim.value).await.unwrap();
+        server.check(write(), Ok(("", json!({})))).await;
+    }
 }
 
 /// Checks that a server empties its storage cache when it becomes active again, because the cache
