@@ -159,8 +159,8 @@ impl Node {
 
     /// Asks the voters for their pre-votes, if this node may vote for itself.
     async fn stand(&self) -> Result<()> {
-        // A node that has lost acknowledged entries must not become the leader.
-        if self.lost_entries.has_loss() {
+        // A node that has lost acknowledged entries must not become the leader, nor must a clone.
+        if self.lost_entries.has_loss() || self.may_be_clone() {
             self.postpone_election();
             return Ok(());
         }

@@ -40,6 +40,7 @@ pub fn message_seeds() -> Vec<Vec<u8>> {
             log_id: last,
             members: members(),
             leader_last: last,
+            process: Some(1),
         })),
     ];
     messages.map(Into::into).into()

@@ -9,6 +9,7 @@
 //! recovery, take_over         continue without a majority; former_members notices a split brain
 //! lost_entries, repair        return to the cluster with an older disk or a damaged log
 //! announcement, probe         the address and role of a member, and tests of its connections
+//! clones                      keeps a copy of a live member out of the cluster
 //! node                        holds openraft and its parts
 //! internals                   relies on how openraft works inside
 //! network, link ─▶ service    requests between the members
@@ -22,6 +23,7 @@
 
 mod announcement;
 mod bad_disk;
+mod clones;
 mod cluster;
 mod codec;
 mod command;

@@ -37,7 +37,6 @@ pub(crate) async fn run(node: Weak<Node>, pause: Duration) {
         node.make_checkpoint().await;
         node.request_members().await;
         node.complete_repair().await;
-        node.announce_changes().await;
         node.complete_member_change(Op::within(2 * node.peers.timeout())).await;
         node.complete_recovery().await;
         node.log_silent_members(&mut silent);
@@ -163,14 +162,16 @@ impl Node {
         }
     }
 
+    /// Reports whether this node leads, or a leader has reached it in the last second.
+    pub(crate) fn has_leader(&self) -> bool {
+        self.leadership().is_some() || self.leader_contact.lock().elapsed() < PERIOD
+    }
+
     /// Asks the other members for the present members, if no leader is in contact with this node.
     ///
     /// The leader may have joined or moved while this node was down, or this node may have been
     /// removed. In these cases, this node cannot rely on receiving the change in its log.
     async fn request_members(&self) {
-        let has_leader =
-            self.leadership().is_some() || self.leader_contact.lock().elapsed() < PERIOD;
-
         // A joining node does not ask, because it knows only old lists of members. A node with a
         // damaged log may only look like a joining one, if it has lost the entry that added it.
         //
@@ -178,7 +179,7 @@ impl Node {
         // that lists this node, which is needed to detect a later removal.
         let is_joining = self.known_members.listed_at().is_none() && !self.lost_entries.has_loss();
 
-        if !has_leader && !is_joining && !self.known_members.is_removed() {
+        if !self.has_leader() && !is_joining && !self.known_members.is_removed() {
             self.ask_members().await;
         }
     }

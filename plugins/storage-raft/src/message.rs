@@ -123,6 +123,9 @@ pub(crate) struct AddressChange {
     /// Whether the sender is a witness. `None` keeps the recorded role.
     #[prost(bool, optional, tag = "2")]
     pub(crate) is_witness: Option<bool>,
+    /// ID of the sender's process, which tells a member from its [clones](crate::clones).
+    #[prost(uint64, optional, tag = "3")]
+    pub(crate) process: Option<u64>,
 }
 
 #[derive(Clone, PartialEq, Message)]
@@ -204,6 +207,9 @@ pub(crate) struct MemberList {
     /// The sender's last entry, if the sender is a leader that a majority confirms.
     #[prost(message, optional, tag = "3")]
     pub(crate) leader_last: Option<LogId>,
+    /// ID of the sender's process.
+    #[prost(uint64, optional, tag = "4")]
+    pub(crate) process: Option<u64>,
 }
 
 #[derive(Clone, Copy, PartialEq, Message)]
@@ -230,6 +236,12 @@ pub(crate) struct Refusal {
     /// the refused node.
     #[prost(message, optional, tag = "2")]
     pub(crate) members_at: Option<LogId>,
+    /// ID of the sender's process. Set in each refusal of a [`PING`](crate::probe::PING).
+    #[prost(uint64, optional, tag = "3")]
+    pub(crate) process: Option<u64>,
+    /// Whether another process answers at the recorded address of the refused node.
+    #[prost(bool, tag = "4")]
+    pub(crate) is_clone: bool,
 }
 
 impl Request {
@@ -257,7 +269,17 @@ impl Reply {
 
 impl ReplyBody {
     pub(crate) fn refused(reason: impl Into<String>) -> Self {
-        Self::Refused(Refusal { reason: reason.into(), members_at: None })
+        Self::Refused(Refusal { reason: reason.into(), ..Refusal::default() })
+    }
+
+    /// Returns the ID of the process that has answered a [`PING`](crate::probe::PING). Release 0.6.0
+    /// sends none.
+    pub(crate) fn process(&self) -> Option<u64> {
+        match self {
+            Self::Members(list) => list.process,
+            Self::Refused(refusal) => refusal.process,
+            _ => None,
+        }
     }
 }
 

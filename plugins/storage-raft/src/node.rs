@@ -17,6 +17,7 @@ use tokio::{task::JoinHandle, time::timeout};
 
 use crate::{
     bad_disk::BadDisk,
+    clones::Clones,
     command::{Change, Command},
     election::Election,
     folder::NodeFolder,
@@ -70,6 +71,7 @@ pub(crate) struct Node {
     /// The recovery with `peers.json`, while one is in progress.
     pub(crate) recovery: Mutex<Option<Recovery>>,
     pub(crate) former_members: FormerMembers,
+    pub(crate) clones: Clones,
     /// Time at which this node last accepted log entries or a heartbeat from the Raft leader, or
     /// was started.
     pub(crate) leader_contact: Mutex<Instant>,

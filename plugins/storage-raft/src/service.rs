@@ -16,6 +16,11 @@ use crate::{
 impl Node {
     /// Serves a peer connection until one side closes it.
     pub(crate) async fn serve(&self, connection: Connection) {
+        // A stopped clone must not look like a live member.
+        if self.clones.verdict().is_some() {
+            return;
+        }
+
         let Connection { peer, mut sender, mut receiver } = connection;
         let peer = NodeId::new(peer);
 
@@ -49,7 +54,8 @@ impl Node {
         let committed = self.metrics.borrow_watched().committed_membership_config.clone();
         let log_id = committed.log_id().map(LogId::from);
         let leader_last = self.leadership().and_then(|_| self.log.last_log_id()).map(LogId::from);
-        MemberList { log_id, members: committed.membership().clone().into(), leader_last }
+        let members = committed.membership().clone().into();
+        MemberList { log_id, members, leader_last, process: Some(self.clones.process) }
     }
 
     /// Returns the refusal for a node that is no member. If the committed members lack that node,
@@ -59,7 +65,8 @@ impl Node {
         let committed = self.metrics.borrow_watched().committed_membership_config.clone();
         let members_at = committed.log_id().filter(|_| committed.get_node(peer).is_none());
         let reason = "this node is not a member of the cluster".to_owned();
-        Refusal { reason, members_at: members_at.map(LogId::from) }
+        let process = Some(self.clones.process);
+        Refusal { reason, members_at: members_at.map(LogId::from), process, is_clone: false }
     }
 
     /// Answers the requests of a known node. After its first append request, a connection carries
@@ -180,10 +187,7 @@ impl Node {
                 self.record_readiness(peer.clone()).await;
                 ReplyBody::Done(Empty {})
             }
-            RequestBody::Moved(moved) => match self.update_member(peer, &moved).await {
-                Ok(()) => ReplyBody::Done(Empty {}),
-                Err(error) => ReplyBody::refused(error.message),
-            },
+            RequestBody::Moved(moved) => self.answer_announcement(peer, &moved).await,
             RequestBody::ListMembers(_) => ReplyBody::Members(self.member_list()),
             RequestBody::FormerMembers(list) => {
                 self.former_members.add(list.members).await?;

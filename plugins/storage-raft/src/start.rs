@@ -12,7 +12,9 @@ use parking_lot::Mutex;
 use plugin_api::{Error, ErrorKind, Op, Result, Secret, Transport, async_trait};
 
 use crate::{
+    announcement,
     bad_disk::BadDisk,
+    clones::{self, Clones},
     election::{self, Election},
     empty_files,
     folder::NodeFolder,
@@ -39,15 +41,22 @@ const ELECTION_MAX: Duration = Duration::from_secs(30);
 
 /// Acceptor that passes peer connections to the local Raft node, which is created after the
 /// transport starts.
-#[derive(Default)]
-struct PeerAcceptor(OnceLock<Weak<Node>>);
+struct PeerAcceptor {
+    process: u64,
+    id: OnceLock<NodeId>,
+    node: OnceLock<Weak<Node>>,
+}
 
 #[async_trait]
 #[outlined]
 impl plugin_api::PeerService for PeerAcceptor {
     async fn serve(&self, connection: plugin_api::Connection) {
-        if let Some(node) = self.0.get().and_then(Weak::upgrade) {
-            node.serve(connection).await;
+        let has_own_key = self.id.get().is_some_and(|id| id.fingerprint() == connection.peer);
+
+        match self.node.get().map(Weak::upgrade) {
+            Some(Some(node)) => node.serve(connection).await,
+            None if has_own_key => clones::answer_while_starting(connection, self.process).await,
+            _ => {}
         }
     }
 }
@@ -75,18 +84,26 @@ impl Node {
 
         // The ID of the node is the fingerprint of its key, which the transport computes.
         let key = load_key(&folder, &log, &state, transport.as_ref()).await?;
-        let acceptor = Arc::new(PeerAcceptor::default());
+        let clones = Clones::new();
+        let acceptor = Arc::new(PeerAcceptor {
+            process: clones.process,
+            id: OnceLock::new(),
+            node: OnceLock::new(),
+        });
         let fingerprint = transport.start(&key, acceptor.clone())?;
         // The default name of the node is the first 16 characters of the fingerprint.
         let default_name = fingerprint.get(..16).unwrap_or(&fingerprint);
         let name = folder.node_id(settings.node_id.as_deref(), default_name)?;
-        let id = NodeId::new(fingerprint);
+        let id = acceptor.id.get_or_init(|| NodeId::new(fingerprint)).clone();
 
         let network = Network::new(transport.clone(), settings.timing);
         network.members.load_removal(folder.clone())?;
         let former_members = FormerMembers::load(folder.clone())?;
         let mut machine = StateMachine::new(state.clone());
         let lost_entries = LostEntries::load(folder.clone())?;
+
+        // The check precedes a recovery, with which a clone would remove the original's members.
+        clones.check_start(&id, &network, &mut log, &mut machine).await?;
 
         // A recovery changes the members that openraft reads at its start.
         let recovery =
@@ -119,6 +136,7 @@ impl Node {
             member_change: tokio::sync::Mutex::default(),
             recovery: Mutex::new(recovery),
             former_members,
+            clones,
             leader_contact: Mutex::new(Instant::now()),
             space: Arc::default(),
             #[cfg(test)]
@@ -127,7 +145,7 @@ impl Node {
         });
 
         // From here on, the connections of other members reach the node.
-        acceptor.0.get_or_init(|| Arc::downgrade(&node));
+        acceptor.node.get_or_init(|| Arc::downgrade(&node));
         node.start_tasks(folder).await?;
         Ok(node)
     }
@@ -152,6 +170,7 @@ impl Node {
         *self.tasks.lock() = vec![
             tokio::spawn(heartbeat::run(Arc::downgrade(self))),
             tokio::spawn(maintenance::run(Arc::downgrade(self), self.promise.remaining())),
+            tokio::spawn(announcement::run(Arc::downgrade(self), self.promise.remaining())),
             tokio::spawn(former_members::run(Arc::downgrade(self))),
             tokio::spawn(election::run(Arc::downgrade(self))),
             tokio::spawn(peers::run(Arc::downgrade(self))),

@@ -85,6 +85,9 @@ impl Storage for RaftStorage {
     }
 
     async fn health(&self, _: Op) -> Result<()> {
+        if let Some(verdict) = self.node.clones.verdict() {
+            return Err(verdict.clone());
+        }
         if let Some(error) = self.node.log.failure() {
             return Err(self.node.failure(&error));
         }

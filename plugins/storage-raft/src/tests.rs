@@ -2,6 +2,7 @@
 //!
 //! `network.rs` connects the nodes, and can separate them. `nodes.rs` starts and stops them.
 
+mod clones;
 mod conformance;
 mod damage;
 mod formats;

@@ -13,6 +13,7 @@ mod address_templates;
 mod bucket_link;
 mod buckets;
 pub(crate) mod clock;
+mod clones;
 pub(crate) mod combinations;
 mod connection;
 mod copies;

@@ -10,6 +10,7 @@
 //! process    a server process on a machine, which can be paused and killed
 //! network    connections with delays and partitions
 //! faults     the faults of machines and the network, for all scenarios
+//! image      copies the disk of a running machine
 //! history    the requests of clients, and the check that they are linearizable
 //! ```
 #![expect(
@@ -22,6 +23,7 @@
 
 pub mod faults;
 pub mod history;
+mod image;
 mod kernel;
 pub mod network;
 mod process;
@@ -29,6 +31,7 @@ mod runner;
 mod timeline;
 
 pub use crate::{
+    image::copy_directory,
     kernel::{Machine, now},
     process::Process,
     runner::{Run, Simulation, on_simulated_time},

@@ -48,22 +48,42 @@ impl Node {
             );
             return Err(Error::new(ErrorKind::Conflict, problem));
         }
-        if let Err(error) = reply {
+        let reply = reply.map_err(|error| {
             let problem = format!(
                 "the leader cannot reach the cluster port of {:?} at its cluster_addr {}: {}",
                 node.id, node.address, error.message
             );
-            return Err(Error::new(ErrorKind::Conflict, problem));
-        }
+            Error::new(ErrorKind::Conflict, problem)
+        })?;
 
         let change = match present {
             None => ChangeMembers::AddNodes([(id, node_info(&node, candidate))].into()),
             Some((_, member)) if member.address == node.address => return Ok(()),
             Some((_, member)) => {
+                self.check_move(&id, &node.address, reply.process()).await?;
                 let moved = NodeInfo { address: node.address, ..member };
                 ChangeMembers::SetNodes([(id, moved)].into())
             }
         };
+        let keep_removed_voters = true;
+        self.change_locked(&changing, op, change, keep_removed_voters).await
+    }
+
+    /// Replaces the record of a member. Fails if the record differs from `expected`, on which the
+    /// caller has based its checks.
+    pub(crate) async fn replace_member(
+        &self,
+        op: Op,
+        id: &NodeId,
+        expected: &NodeInfo,
+        changed: NodeInfo,
+    ) -> Result<()> {
+        let changing = self.lock_members(op).await?;
+        if self.members().get_node(id) != Some(expected) {
+            return Err(Error::new(ErrorKind::Conflict, "the member has changed in the meantime"));
+        }
+
+        let change = ChangeMembers::SetNodes([(id.clone(), changed)].into());
         let keep_removed_voters = true;
         self.change_locked(&changing, op, change, keep_removed_voters).await
     }

@@ -34,6 +34,12 @@ struct State {
     nodes: BTreeMap<String, (Fingerprint, Arc<dyn PeerService>)>,
     /// Addresses of the isolated nodes in the simulated network.
     isolated: BTreeSet<String>,
+    /// Pairs of addresses from the first of which no new connection reaches the second.
+    blocked: BTreeSet<(String, String)>,
+    /// Addresses that lead to the node with another address.
+    redirected: BTreeMap<String, String>,
+    /// Addresses that stay with their present node.
+    reserved: BTreeSet<String>,
     wires: Vec<Wire>,
     round_trip: Duration,
 }
@@ -88,6 +94,21 @@ impl Network {
         state.change_wires(address, Condition::Silent);
     }
 
+    /// Loses the attempts of one node to connect to another.
+    pub(crate) fn block(&self, from: &str, to: &str) {
+        self.0.lock().blocked.insert((from.to_owned(), to.to_owned()));
+    }
+
+    /// Lets `address` lead to the node at `target`, as an IP address and a name of one machine do.
+    pub(crate) fn redirect(&self, address: &str, target: &str) {
+        self.0.lock().redirected.insert(address.to_owned(), target.to_owned());
+    }
+
+    /// Lets an address lead to its present node, even if another node starts with this address.
+    pub(crate) fn reserve(&self, address: &str) {
+        self.0.lock().reserved.insert(address.to_owned());
+    }
+
     /// Lets an isolated node connect to the others again.
     pub(crate) fn heal(&self, address: &str) {
         let mut state = self.0.lock();
@@ -128,14 +149,22 @@ impl Transport for NodeTransport {
         let fingerprint = String::from_utf8(key.expose().clone()).unwrap();
         *self.own.lock() = Some(fingerprint.clone());
         let node = (fingerprint.clone(), service);
-        self.network.0.lock().nodes.insert(self.address.clone(), node);
+
+        let mut state = self.network.0.lock();
+        if !state.reserved.contains(&self.address) {
+            state.nodes.insert(self.address.clone(), node);
+        }
         Ok(fingerprint)
     }
 
     async fn connect(&self, op: Op, address: &str, peer: &Fingerprint) -> Result<Connection> {
+        let target = self.network.0.lock().redirected.get(address).cloned();
+        let address = target.as_deref().unwrap_or(address);
+
         let is_cut = || {
             let state = self.network.0.lock();
             [&self.address, address].iter().any(|end| state.isolated.contains(*end))
+                || state.blocked.contains(&(self.address.clone(), address.to_owned()))
         };
         // TCP and TLS need three round trips, and TCP repeats a packet that is lost.
         let handshake = 3 * self.network.0.lock().round_trip;

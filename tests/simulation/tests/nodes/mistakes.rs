@@ -1,9 +1,11 @@
-//! An operator restarts nodes of a shared backend with a wrong configuration or an empty directory.
+//! An operator restarts nodes of a shared backend with a wrong configuration or an empty directory,
+//! or clones a Raft member.
 //!
 //! Each round makes one mistake beside a working active node, which must not notice. Then random
 //! faults follow, after which the cluster must settle. `contact.rs` checks that nothing is forwarded to
 //! another backend.
 
+mod clones;
 mod endings;
 mod watch;
 
@@ -53,6 +55,8 @@ enum Mistake {
     ClosedSource,
     /// A rollout empties the Raft directory of each standby, as soon as the one before is ready.
     EmptyDirectories,
+    /// An image of a running Raft member boots at another address.
+    ClonedMember,
 }
 
 /// The person who makes the mistakes.
@@ -60,6 +64,7 @@ struct Operator {
     servers: Servers,
     faults: Faults,
     clients: Clients,
+    form: Form,
     /// The services of a wrong lock, which several nodes may get.
     other_services: Arc<Services>,
     folder: PathBuf,
@@ -73,7 +78,9 @@ pub(crate) async fn run(mut random: Random, folder: &Path, _: &str) {
     let lock_kind = one_of(&mut random, &[LockKind::Waiting, LockKind::Polled]);
     let services = Services::start(&network, lock_kind, Random::new(random.next_u64())).await;
 
-    let kind = one_of(&mut random, &["shared", "gated", "raft-lock"]);
+    // With Raft as the storage, a clone is the only mistake.
+    let shared_kind = one_of(&mut random, &["shared", "gated", "raft-lock"]);
+    let kind = if random.percent(12) { "raft" } else { shared_kind };
     let backend = choose_backend(&mut random, folder, kind);
     note(format_args!("{backend:?}; the service is {lock_kind:?}"));
 
@@ -88,7 +95,7 @@ pub(crate) async fn run(mut random: Random, folder: &Path, _: &str) {
     let other_services = services.start_others().await;
     let folder = folder.to_owned();
     let mut operator =
-        Operator { servers, faults, clients, other_services, folder, directories: 0 };
+        Operator { servers, faults, clients, form, other_services, folder, directories: 0 };
     for _ in 0..ROUNDS {
         operator.round().await;
     }
@@ -105,6 +112,10 @@ impl Operator {
         let victim = one_of(&mut self.faults.random, &standbys);
 
         let mistake = self.choose_mistake();
+        if mistake == Mistake::ClonedMember {
+            return self.clone_member(&active).await;
+        }
+
         note(format_args!("MISTAKE: {mistake:?} on {victim}"));
         let undisturbed = Undisturbed::watch(&self.servers, &active);
 
@@ -128,17 +139,25 @@ impl Operator {
     }
 
     fn choose_mistake(&mut self) -> Mistake {
+        if self.has_raft_storage() {
+            return Mistake::ClonedMember;
+        }
+
         let mut choices = vec![Mistake::OtherLock; 5];
         choices.extend([Mistake::NoLock, Mistake::ClosedSource]);
         choices.extend([Mistake::CopyWithLiveLock, Mistake::CopyWithOwnLock].repeat(2));
         if self.has_raft_lock() {
-            choices.extend([Mistake::EmptyDirectories; 4]);
+            choices.extend([Mistake::EmptyDirectories, Mistake::ClonedMember].repeat(4));
         }
         one_of(&mut self.faults.random, &choices)
     }
 
     fn has_raft_lock(&self) -> bool {
         self.servers.correct().has_raft_lock()
+    }
+
+    fn has_raft_storage(&self) -> bool {
+        self.servers.correct().lock.is_none()
     }
 
     fn restart(&self, machine: Machine, stanzas: Stanzas) -> Arc<Server> {
@@ -150,8 +169,13 @@ impl Operator {
 
     /// Returns a Raft lock with an empty directory.
     fn new_raft_lock(&mut self) -> Option<SharedLock> {
+        Some(SharedLock::Raft { folder: self.new_directory() })
+    }
+
+    /// Returns the path of a Raft directory that does not exist yet.
+    fn new_directory(&mut self) -> PathBuf {
         self.directories += 1;
-        Some(SharedLock::Raft { folder: self.folder.join(self.directories.to_string()) })
+        self.folder.join(self.directories.to_string())
     }
 
     async fn settle(&self) -> Arc<Server> {

@@ -18,7 +18,7 @@ impl Operator {
 
         if self.has_raft_lock() && self.faults.random.percent(60) {
             self.replace_raft_lock().await;
-        } else if self.faults.random.percent(40) {
+        } else if !self.has_raft_storage() && self.faults.random.percent(40) {
             self.close_source(&active).await;
         }
     }
