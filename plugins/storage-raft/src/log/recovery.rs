@@ -275,6 +275,7 @@ impl Recovery {
             queue: Queue::new(self.group, segment, end, sizes),
             segments: self.segments,
             status: Status::Open,
+            commit_deadline: None,
         }
     }
 }

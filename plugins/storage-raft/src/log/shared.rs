@@ -1,6 +1,11 @@
 //! The state of the Raft log that its users share with the writer thread.
 
-use std::{collections::BTreeMap, mem, sync::Arc};
+use std::{
+    collections::BTreeMap,
+    mem,
+    sync::Arc,
+    time::{Duration, Instant},
+};
 
 use parking_lot::{Condvar, Mutex};
 
@@ -19,6 +24,10 @@ use crate::{
     types::{Entry, LogId, Payload, Vote},
 };
 
+/// Time for which the ID of the last committed entry waits for the next group of records, before it
+/// gets a group of its own. So consecutive writes, as in a failover, need no additional sync.
+const COMMIT_DELAY: Duration = Duration::from_millis(50);
+
 /// The Raft log and its disk, shared with the writer thread.
 pub(super) struct SharedLog {
     pub(super) disk: Arc<dyn Disk>,
@@ -36,6 +45,8 @@ pub(super) struct Log {
     /// The open Raft log segments by their numbers.
     pub(super) segments: BTreeMap<u32, Arc<Segment>>,
     pub(super) status: Status,
+    /// Time at which the ID of the last committed entry must be written. `None` if a group has it.
+    pub(super) commit_deadline: Option<Instant>,
 }
 
 pub(super) enum Status {
@@ -80,10 +91,16 @@ impl SharedLog {
         })
     }
 
-    /// Sets the ID of the last committed Raft log entry, without causing a write. The ID is saved
-    /// with the next group of records.
+    /// Sets the ID of the last committed Raft log entry. The ID is saved with the next group of
+    /// records, or alone after [`COMMIT_DELAY`].
+    ///
+    /// A node that starts without a leader applies its log only up to the saved ID. Without the
+    /// last commit, it would return to an older state, such as the unseal keys before a rekey.
     pub(super) fn save_committed(&self, committed: Option<LogId>) {
-        self.with(|log| log.contents.state.committed = committed.map(Into::into));
+        self.with(|log| {
+            log.contents.state.committed = committed.map(Into::into);
+            log.commit_deadline.get_or_insert_with(|| Instant::now() + COMMIT_DELAY);
+        });
     }
 
     /// Deletes all Raft log entries from this index on.
@@ -147,11 +164,17 @@ impl SharedLog {
     pub(super) fn next_group(&self) -> Option<Group> {
         let mut log = self.log.lock();
         loop {
+            let now = Instant::now();
+            log.store_commit_if_due(now);
+
             let group = log.next_group();
             if group.is_some() || !matches!(log.status, Status::Open) {
                 return group;
             }
-            self.changed.wait(&mut log);
+
+            // The writer looks for a new deadline itself, so that a commit need not wake it.
+            let deadline = log.commit_deadline.unwrap_or(now + COMMIT_DELAY);
+            self.changed.wait_until(&mut log, deadline);
         }
     }
 
@@ -238,9 +261,20 @@ impl Log {
         self.queue.release_before(first_needed.segment);
     }
 
+    /// Queues a group for the ID of the last committed entry, if its deadline has passed.
+    pub(super) fn store_commit_if_due(&mut self, now: Instant) {
+        let is_due = self.commit_deadline.is_some_and(|deadline| deadline <= now);
+        if is_due && matches!(self.status, Status::Open) {
+            self.queue.finish(None, &self.contents.state);
+        }
+    }
+
     /// Returns the next group of Raft log records for the writer thread.
     pub(super) fn next_group(&mut self) -> Option<Group> {
-        self.queue.next(&self.contents.state)
+        let group = self.queue.next(&self.contents.state)?;
+        // This group has the current state, or a waiting group will get it.
+        self.commit_deadline = None;
+        Some(group)
     }
 
     /// Removes and returns all Raft log segments before this one.

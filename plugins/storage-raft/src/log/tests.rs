@@ -1,6 +1,9 @@
 //! Tests of the Raft log on a simulated disk.
 
-use std::sync::{Arc, mpsc};
+use std::{
+    sync::{Arc, mpsc},
+    time::{Duration, Instant},
+};
 
 use bytes::Bytes;
 use conformance::Random;
@@ -70,6 +73,13 @@ impl TestLog {
         let Some(group) = group else { return false };
         self.writer.process(group, &|job| job());
         true
+    }
+
+    /// Writes the group that is due after an idle second. Returns `false` if there is none.
+    fn write_after_pause(&mut self) -> bool {
+        let later = Instant::now() + Duration::from_secs(1);
+        self.store.0.shared.with(|log| log.store_commit_if_due(later));
+        self.write_group()
     }
 
     /// Changes the Raft log and writes it to disk. Returns the result that the callback got.
@@ -192,6 +202,31 @@ fn waiting_changes_need_one_sync() {
         matches!(operations, [Operation::Write { .. }, Operation::SyncFile { .. }]),
         "{operations:?}"
     );
+}
+
+#[test]
+fn a_commit_needs_its_own_sync_only_if_no_write_follows() {
+    let disk = SimulatedDisk::default();
+    let mut log = TestLog::open(&disk).unwrap();
+    let commit = |log: &TestLog, index| {
+        log.change(Change::Commit(LogId { term: 1, index }), Box::new(drop)).unwrap();
+    };
+    let stored_commit = || {
+        let disk = SimulatedDisk::new(disk.image().after_power_failure(|| true));
+        TestLog::open(&disk).unwrap().content().unwrap().state.committed.map(|id| id.index)
+    };
+    log.write(LogContent::default().append(1, &mut Random::new(1))).unwrap();
+
+    commit(&log, 0);
+    assert!(!log.write_group());
+    log.write(log.content().unwrap().append(1, &mut Random::new(1))).unwrap();
+    assert_eq!(stored_commit(), Some(0));
+    assert!(!log.write_after_pause());
+
+    commit(&log, 1);
+    assert!(log.write_after_pause());
+    assert_eq!(stored_commit(), Some(1));
+    assert!(!log.write_after_pause());
 }
 
 #[test]

@@ -1,9 +1,15 @@
 //! Tests that all nodes get the same data. The simulation tests that with failures.
 
+use std::fs;
+
 use bytes::Bytes;
 use plugin_api::{EntryStream, ErrorKind, Result, async_trait, transport::MESSAGE_BYTES_MAX};
 
-use super::nodes::{Nodes, op, until};
+use super::{
+    formats::files,
+    network::Network,
+    nodes::{Nodes, op, open, until},
+};
 
 /// Endless test stream of snapshot entries to import, each too large for one Raft message.
 struct TooLarge;
@@ -27,6 +33,32 @@ pub(super) async fn wait_for_value(nodes: &Nodes, node: usize, key: &str, value:
         entry.is_some_and(|entry| entry.value == value.as_bytes())
     })
     .await;
+}
+
+/// Reports whether a running node would have a key if it crashed now, and then started alone.
+async fn has_after_crash(nodes: &Nodes, node: usize, key: &str) -> bool {
+    let copy = tempfile::tempdir().unwrap();
+    for (path, content) in files(nodes.folder(node)) {
+        let path = copy.path().join(path.strip_prefix(nodes.folder(node)).unwrap());
+        fs::create_dir_all(path.parent().unwrap()).unwrap();
+        fs::write(path, content).unwrap();
+    }
+
+    let alone = open(&Network::default(), nodes.address(node), &copy, |_| ()).await.unwrap();
+    let entry = alone.state.get(key).unwrap();
+    alone.stop().await.unwrap();
+    entry.is_some()
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn each_node_has_the_last_write_after_a_crash_of_all_nodes() {
+    let nodes = Nodes::start(3).await;
+    put(&nodes, nodes.leader().await, "keys", "new").await;
+
+    for node in 0..3 {
+        wait_for_value(&nodes, node, "keys", "new").await;
+        until("the commit is stored", async || has_after_crash(&nodes, node, "keys").await).await;
+    }
 }
 
 #[tokio::test(flavor = "multi_thread")]
