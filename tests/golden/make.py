@@ -680,6 +680,8 @@ def imported() -> None:
     server.stop()
     server.config.write_text(server.config.read_text().replace(storage, target))
     command = [PROGRAM, "operator", "import", "-from=vault.snap", f"-config={server.config}", "-keys-file=-"]
+    # Releases up to 0.6.0 lack the equivalent flag -as-original.
+    command.append("-test-copy=false")
     subprocess.run(command, input="\n".join(server.facts["keys"]), text=True, check=True)
     server.program = PROGRAM
     server.start(), server.unseal(), server.record(*paths), server.stop()

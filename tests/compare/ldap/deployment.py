@@ -101,7 +101,7 @@ class Deployment:
     def import_from(self, source: "Deployment", program: str) -> None:
         """Takes over the data of a Vault that is stopped."""
         self.config.write_text(self.storage)
-        flags = [f"-from={source.config}", f"-config={self.config}", "-keys-file=-"]
+        flags = [f"-from={source.config}", f"-config={self.config}", "-keys-file=-", "-test-copy=false"]
         self.run([program, "operator", "import", *flags], ENVIRONMENT, f"{source.key}\n")
 
         self.server = source.server

@@ -74,7 +74,7 @@ async fn travel(stanzas: &[&str]) {
         let listener = if *stanza == RAFT { cluster_listener() } else { String::new() };
         let (server, own, own_keys) = TestServer::unsealed_with_listener(stanza, &listener).await;
         own.write("sys/policies/acl/replaced", &json!({"policy": "path \"a\" {}"})).await.unwrap();
-        run(&server, &own_keys.root_token, &["restore", "-force"], &file);
+        run(&server, &own_keys.root_token, &["restore", "-force", "-as-original"], &file);
         server.unseal(&keys).await;
         let root = server.client(Some(token));
         assert_eq!(data(&root, "sys/policies/acl/replaced").await, Value::Null, "{stanza}");

@@ -3,6 +3,7 @@
 mod audit;
 mod auth;
 mod auth_help;
+mod copy_choice;
 mod debug;
 mod generic;
 pub(crate) mod kv;

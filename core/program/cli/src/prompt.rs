@@ -1,6 +1,6 @@
 //! Asks the user for input in the terminal, or reads it from a pipe.
 
-use std::io::{BufRead, IsTerminal, Read, stdin};
+use std::io::{BufRead, IsTerminal, Read, stderr, stdin};
 
 use terminal::{Failure, Outcome, out, pairs};
 
@@ -50,9 +50,19 @@ pub(crate) fn confirm() -> Outcome {
 
 /// Asks the user to confirm an action, and reports whether the answer is `yes`.
 pub(crate) fn types_yes(action: &str) -> bool {
-    out::note(&format!("Type \"yes\" to {action}:"));
+    word(&format!("Type \"yes\" to {action}:")) == "yes"
+}
+
+/// Reports whether a user can see a question, and answer it.
+pub(crate) fn has_terminal() -> bool {
+    stdin().is_terminal() && stderr().is_terminal()
+}
+
+/// Asks a question, and returns the answer in lowercase. An unreadable answer is empty.
+pub(crate) fn word(question: &str) -> String {
+    out::note(question);
 
     let mut answer = String::new();
     let read = stdin().lock().take(ANSWER_BYTES_MAX).read_line(&mut answer);
-    read.is_ok() && answer.trim().eq_ignore_ascii_case("yes")
+    if read.is_ok() { answer.trim().to_ascii_lowercase() } else { String::new() }
 }

@@ -74,7 +74,7 @@ fn start_with_data<'w>(wizard: &'w Wizard, plan: &Plan) -> Outcome<LocalNode<'w>
     match &plan.origin {
         Origin::Snapshot(path) if !restored_file(layout).exists() => {
             let status = first::ensure_uninitialized(wizard, plan, &node, status)?;
-            restore(wizard, &node, &status, path)?;
+            restore(wizard, plan, &node, &status, path)?;
             files::write(&restored_file(layout), b"", Readers::Nobody)?;
             wizard.dialog.step("The snapshot is restored.");
 
@@ -92,7 +92,13 @@ fn start_with_data<'w>(wizard: &'w Wizard, plan: &Plan) -> Outcome<LocalNode<'w>
 }
 
 /// Initializes an empty node with a temporary key, and replaces its data by that of a snapshot.
-fn restore(wizard: &Wizard, node: &LocalNode<'_>, status: &NodeSealStatus, path: &Path) -> Outcome {
+fn restore(
+    wizard: &Wizard,
+    plan: &Plan,
+    node: &LocalNode<'_>,
+    status: &NodeSealStatus,
+    path: &Path,
+) -> Outcome {
     let failed = |error: client::Error| {
         Failure::Remote(format!(
             "Cannot restore the snapshot: {}; remove the cause, and run the command again.",
@@ -111,7 +117,12 @@ fn restore(wizard: &Wizard, node: &LocalNode<'_>, status: &NodeSealStatus, path:
     node.wait_until_active()?;
 
     let root = node.client.with_token(Token::parse(&temporary.root_token));
-    let request = ApiRequest::new(Method::POST, "sys/storage/raft/snapshot-force");
+    let request = if plan.is_test_copy {
+        ApiRequest::new(Method::POST, "sys/storage/raft/snapshot-copy")
+    } else {
+        ApiRequest::new(Method::POST, "sys/storage/raft/snapshot-force")
+            .query("as_original", "true")
+    };
     let reply = wizard.dialog.during("Restoring the snapshot", |_| {
         wizard.runtime.block_on(root.transfer(&request, Transfer::Upload(&file)))
     });

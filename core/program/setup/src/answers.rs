@@ -9,7 +9,8 @@ use super::{
     answer_value::{AnswerValue, GivenAnswer},
     plan::Settings,
     questions::{
-        self, FIRST, IMPORTED, JOIN, JOIN_ADDRESS, Question, RESTORE, UNSEAL_KEYS_FILE, WITNESS,
+        self, AS_ORIGINAL, FIRST, IMPORTED, JOIN, JOIN_ADDRESS, Question, RESTORE, TEST_COPY,
+        UNSEAL_KEYS_FILE, WITNESS,
     },
 };
 
@@ -170,6 +171,11 @@ impl Answers {
         }
         if self.has(RESTORE) {
             self.forbid(&[IMPORTED], "a snapshot would replace the import; give only one of them")?;
+        } else {
+            self.forbid(&[AS_ORIGINAL, TEST_COPY], "needs -restore; remove this answer")?;
+        }
+        if self.has(TEST_COPY) {
+            self.forbid(&[AS_ORIGINAL], "a test copy is no original; give only one of them")?;
         }
         if !self.has(FIRST) {
             self.forbid(

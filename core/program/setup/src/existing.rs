@@ -12,10 +12,10 @@ use super::{
     layout::{self, Layout, SERVICE},
     plan::{Origin, Plan, Role, Selection},
     questions::{
-        ADDRESS, AUDIT_LOG, CLUSTER_ADDRESS, DAILY_SNAPSHOTS, FIRST, HA_STORAGE,
+        ADDRESS, AS_ORIGINAL, AUDIT_LOG, CLUSTER_ADDRESS, DAILY_SNAPSHOTS, FIRST, HA_STORAGE,
         HA_STORAGE_SETTING, IMPORTED, JOIN, JOIN_ADDRESS, KEY_SHARES, KEY_THRESHOLD, NODE_ID,
-        Question, RESTORE, SEAL, SEAL_SETTING, STORAGE, STORAGE_SETTING, TLS, TLS_CERT_FILE,
-        TLS_KEY_FILE, TLS_NAME, TLS_PKCS12_FILE, TLS_SETTING, WITNESS,
+        Question, RESTORE, SEAL, SEAL_SETTING, STORAGE, STORAGE_SETTING, TEST_COPY, TLS,
+        TLS_CERT_FILE, TLS_KEY_FILE, TLS_NAME, TLS_PKCS12_FILE, TLS_SETTING, WITNESS,
     },
     record::Record,
 };
@@ -208,6 +208,8 @@ fn other_data(wizard: &Wizard, plan: &Plan) -> Option<Difference> {
 
     let stored = [
         (IMPORTED, plan.origin == Origin::Import),
+        (TEST_COPY, plan.is_test_copy),
+        (AS_ORIGINAL, matches!(plan.origin, Origin::Snapshot(_)) && !plan.is_test_copy),
         (AUDIT_LOG, plan.duties.audit_log),
         (DAILY_SNAPSHOTS, plan.duties.daily_snapshots),
     ];

@@ -150,6 +150,7 @@ impl Interview<'_> {
 
         let seal = self.seal()?;
         let origin = self.origin(&storage, ha_storage.as_ref(), &seal)?;
+        let is_test_copy = matches!(origin, Origin::Snapshot(_)) && self.is_test_copy()?;
         let tls = self.certificate(&node, None)?;
         let keys = if origin == Origin::New { Some(self.key_holders()?) } else { None };
         let duties = self.duties()?;
@@ -164,6 +165,7 @@ impl Interview<'_> {
             tls,
             keys,
             origin,
+            is_test_copy,
             duties,
         };
         // The selected storage may not allow the topology that was asked for.
@@ -237,6 +239,7 @@ impl Interview<'_> {
             tls,
             keys: None,
             origin: Origin::New,
+            is_test_copy: false,
             duties,
         };
 

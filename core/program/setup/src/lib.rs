@@ -79,7 +79,7 @@ pub const fn command(run: fn(&Args) -> Outcome) -> Command {
             ),
             (
                 "Rebuild a lost cluster from a snapshot:",
-                "sudo strongroom operator setup -first -restore=backup.snap",
+                "sudo strongroom operator setup -first -restore=backup.snap -as-original",
             ),
             (
                 "Check an answer file and show the result:",

@@ -38,6 +38,9 @@ pub(super) struct Plan {
     pub(super) keys: Option<KeyPlan>,
     #[serde(default)]
     pub(super) origin: Origin,
+    /// Whether the snapshot is restored for a drill.
+    #[serde(default)]
+    pub(super) is_test_copy: bool,
     #[serde(default)]
     pub(super) duties: Duties,
 }

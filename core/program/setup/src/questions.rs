@@ -51,7 +51,12 @@ questions! {
         "Join as a witness, which votes and holds only encrypted data.";
     RESTORE: "restore", Text, "",
         "A snapshot to restore on the first node. Its keys and tokens stay valid.",
-        "The node acts as the original, so stop all nodes of the old cluster first.";
+        "It needs -as-original or -test-copy, unless the command can ask.";
+    AS_ORIGINAL: "as-original", Bool, "",
+        "With -restore: the node replaces the old cluster, so stop all nodes of that cluster first.";
+    TEST_COPY: "test-copy", Bool, "Is this restore a drill? Type yes or no",
+        "A drill changes no other systems. Otherwise the node rotates passwords and revokes leases.",
+        "With this flag, -restore creates a test copy for a drill.";
     IMPORTED: "imported", Bool, "",
         "The first node's storage backend already contains data from \"operator import\".";
     TOKEN_FILE: "token-file", Text, "Enter a root token for the existing data",

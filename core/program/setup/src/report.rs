@@ -61,7 +61,10 @@ pub(super) fn summary(layout: &Layout, plan: &Plan) -> String {
     let path = |path: &Path| path.display().to_string();
     let data = match &plan.origin {
         Origin::New => None,
-        Origin::Snapshot(file) => Some(format!("from {}", path(file))),
+        Origin::Snapshot(file) => {
+            let purpose = if plan.is_test_copy { "a test copy" } else { "the original" };
+            Some(format!("from {}, as {purpose}", path(file)))
+        }
         Origin::Import => Some("from the import".to_owned()),
     };
 

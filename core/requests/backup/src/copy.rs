@@ -4,7 +4,7 @@
 //! encrypted, because the restoring node may lack the keys of the snapshot.
 //!
 //! A cluster with the marker is on *hold*. With `Restored::Secondary`, it keeps its replication
-//! links closed. With `Restored::TestCopy`, it also pauses the work that changes other systems. The
+//! links closed. With the other markers, it also pauses the work that changes other systems. The
 //! cluster that has saved the snapshot is the *original*.
 
 use std::{collections::BTreeMap, fs::File, sync::Arc};
@@ -19,7 +19,7 @@ use logical::{Error, Result};
 use mount::translate;
 use snapshot::Writer;
 
-use super::{Archives, blocking};
+use super::{Archives, blocking, stage::not_restored, undo::ids::UNDO_ID};
 
 /// Storage key of the unencrypted marker of a restored copy.
 pub const HOLD_MARKER: &str = "core/hold";
@@ -31,10 +31,24 @@ pub(super) const REPLICATION: &str = "core/replication/";
 /// its original, so only this entry tells their snapshots apart.
 pub const COPY_ID: &str = "core/cluster/local/copy";
 
+/// What the operator has said about a snapshot that comes from another cluster.
+#[derive(Clone, Copy, Eq, PartialEq)]
+pub(crate) enum Choice {
+    /// The restore is a drill.
+    TestCopy,
+    /// This cluster replaces the original.
+    AsOriginal,
+    /// Nothing was said, so the restore fails.
+    Required,
+    /// Nothing was said, and the client may be unable to say it. So the cluster starts on hold.
+    Undeclared,
+}
+
 /// Returns the value of the hold marker.
 const fn marker_text(restored: Restored) -> &'static str {
     match restored {
         Restored::Secondary => "secondary",
+        Restored::Undeclared => "undeclared",
         Restored::TestCopy => TEST_COPY,
     }
 }
@@ -42,11 +56,8 @@ const fn marker_text(restored: Restored) -> &'static str {
 /// Parses the value of the hold marker. An unknown value counts as a test copy, which has the
 /// strictest hold.
 fn parse_marker(value: &[u8]) -> Restored {
-    if value == marker_text(Restored::Secondary).as_bytes() {
-        Restored::Secondary
-    } else {
-        Restored::TestCopy
-    }
+    let mut others = [Restored::Secondary, Restored::Undeclared].into_iter();
+    others.find(|it| value == marker_text(*it).as_bytes()).unwrap_or(Restored::TestCopy)
 }
 
 /// The entries of an archive that tell whose copy it is.
@@ -55,7 +66,29 @@ struct Provenance {
     marker: Option<Restored>,
     cluster_record: Bytes,
     copy_id: Option<Bytes>,
+    undo_id: Option<Bytes>,
     has_replication: bool,
+}
+
+/// How a snapshot relates to the cluster that restores it.
+#[derive(Clone, Copy, Eq, PartialEq)]
+enum Source {
+    /// This cluster has saved it, or is known to replace the cluster that has.
+    Own,
+    /// It is the safety snapshot of a restore that has replaced this cluster's identity or hold.
+    Undo,
+    /// It has this cluster's ID, but this cluster is a copy of the one that has saved it.
+    Original,
+    /// It has this cluster's ID, but a copy of this cluster has saved it.
+    Copy,
+    /// It has other keys, or another cluster ID.
+    Unrelated,
+}
+
+impl Source {
+    const fn is_foreign(self) -> bool {
+        !matches!(self, Self::Own | Self::Undo)
+    }
 }
 
 impl Archives {
@@ -65,90 +98,119 @@ impl Archives {
         Ok(marker.map(|marker| parse_marker(&marker.value)))
     }
 
-    /// Returns the archive with the marker that it needs. A copy stays one after a further restore.
+    /// Returns the archive with the marker that it needs, and that marker.
     ///
-    /// Fails if a peer does not support the data format of the archive. Also fails if
-    /// `is_test_copy` is set on the original, which the marker would put on hold.
-    pub async fn mark_copy(
+    /// Fails if a peer does not support the data format of the archive, or if `choice` does not fit
+    /// the snapshot.
+    pub(crate) async fn mark_copy(
         &self,
         active: &Active,
         archive: Arc<File>,
-        is_test_copy: bool,
-    ) -> Result<Arc<File>> {
+        choice: Choice,
+    ) -> Result<(Arc<File>, Option<Restored>)> {
         let file = Arc::clone(&archive);
-        let provenance = blocking(move || read_provenance(&file)).await?;
-        if let Some(format) = cluster_record::format_of(&active.barrier, &provenance.cluster_record)
-        {
+        let saved = blocking(move || read_provenance(&file)).await?;
+        if let Some(format) = cluster_record::format_of(&active.barrier, &saved.cluster_record) {
             active.check_readers("the data of this snapshot", format).await?;
         }
-        let is_own =
-            cluster_record::is_of(&active.barrier, &provenance.cluster_record, &active.cluster);
-        let restored = self.restored().await?;
-        if is_test_copy
-            && is_own
-            && restored.is_none()
-            && !is_released_copy(active, &provenance).await?
-        {
+
+        let present = self.restored().await?;
+        let mut replaced = self.replaced_ids().await?;
+        let is_undo = saved.undo_id.as_ref().is_some_and(|id| replaced.contains(id));
+        let source = if is_undo && choice != Choice::TestCopy {
+            Source::Undo
+        } else {
+            find_source(active, &saved, present).await?
+        };
+
+        let marker = choose_marker(choice, source, &saved, present)?;
+        if source == Source::Own && marker == present && marker == saved.marker {
+            return Ok((archive, marker));
+        }
+        if source.is_foreign() && !marker.is_some_and(Restored::holds_work) {
+            tracing::warn!(
+                "the snapshot comes from another cluster and is restored as the original, so this \
+                 cluster will revoke its leases, rotate its passwords and follow its schedules"
+            );
+        }
+
+        replaced.add_present(active).await.map_err(not_restored)?;
+        let mut edits = replaced.into_edits();
+        edits.entries.insert(HOLD_MARKER.to_owned(), marker.map(|it| Bytes::from(marker_text(it))));
+        let marked = blocking(move || edits.apply(&archive)).await?;
+        Ok((Arc::new(marked), marker))
+    }
+}
+
+/// Compares the identity in a snapshot with that of this cluster, whose marker is `present`.
+async fn find_source(
+    active: &Active,
+    saved: &Provenance,
+    present: Option<Restored>,
+) -> Result<Source> {
+    if !cluster_record::is_of(&active.barrier, &saved.cluster_record, &active.cluster) {
+        return Ok(Source::Unrelated);
+    }
+    // The own snapshots of a held copy contain its marker.
+    if present.is_some_and(Restored::holds_work) && saved.marker < present {
+        return Ok(Source::Original);
+    }
+
+    // A corrupt ID proves nothing, and must not prevent the restore that repairs it.
+    let present_id = Error::unless_damaged(active.barrier.get(COPY_ID).await.map_err(translate))?;
+    let saved_id = saved.copy_id.as_ref().map(|id| active.barrier.decrypt_entry(COPY_ID, id));
+    Ok(match (present_id, saved_id.transpose()) {
+        (Some(None), Ok(Some(_))) => Source::Copy,
+        (Some(present_id), Ok(saved_id)) if present_id != saved_id => Source::Original,
+        _ => Source::Own,
+    })
+}
+
+/// Returns the marker of the restored cluster. `present` is its marker before the restore.
+fn choose_marker(
+    choice: Choice,
+    source: Source,
+    saved: &Provenance,
+    present: Option<Restored>,
+) -> Result<Option<Restored>> {
+    // An undo brings back the hold of its data, and no other.
+    if source == Source::Undo {
+        return Ok(saved.marker);
+    }
+
+    let is_original = present.is_none() && matches!(source, Source::Own | Source::Copy);
+    // The operator of a test copy has already said that it is a drill.
+    let needs_choice = source.is_foreign() && present != Some(Restored::TestCopy);
+    let chosen = match choice {
+        Choice::TestCopy if is_original => {
             return Err(Error::invalid(
                 "the snapshot comes from this cluster, or this cluster was restored without \
                  -test-copy and acts as its original; nothing was changed; check VAULT_ADDR, and \
                  send the snapshot to a new cluster or a test copy",
             ));
         }
-
-        let needed = if is_test_copy {
-            Some(Restored::TestCopy)
-        } else if provenance.has_replication && !is_own {
-            Some(Restored::Secondary)
-        } else {
-            None
-        };
-        // The markers are ordered by strictness: none, `Secondary`, `TestCopy`. A restore never
-        // weakens the present marker.
-        let needed = needed.max(restored);
-        if needed < Some(Restored::TestCopy) && !is_own {
-            tracing::warn!(
-                "the snapshot comes from another cluster and is restored as no test copy, so this \
-                 cluster will revoke its leases, rotate its passwords and follow its schedules"
-            );
+        Choice::Required if needs_choice => {
+            return Err(Error::invalid(
+                "the snapshot comes from another cluster, whose passwords this cluster would rotate \
+                 and whose database users it would drop; nothing was changed; for a drill, add \
+                 -force -test-copy (the endpoint snapshot-copy); if the original is gone, add \
+                 -as-original (as_original=true in the API)",
+            ));
         }
+        Choice::TestCopy => Some(Restored::TestCopy),
+        Choice::Undeclared if needs_choice => Some(Restored::Undeclared),
+        Choice::AsOriginal | Choice::Required | Choice::Undeclared => None,
+    };
 
-        match needed {
-            Some(marker) if needed > provenance.marker => with_marker(archive, marker).await,
-            _ => Ok(archive),
-        }
-    }
+    // The choice ends the hold that waits for it. Each other hold outlasts a restore.
+    let is_declared = choice == Choice::AsOriginal && present == Some(Restored::Undeclared);
+    let lasting = if is_declared { None } else { present };
+    // Only the next activation can read whether the snapshot is that of a secondary.
+    let may_be_secondary = saved.has_replication && (source == Source::Unrelated || is_declared);
+    let of_links = may_be_secondary.then_some(Restored::Secondary);
 
-    /// Reports whether restoring this archive, and then undoing that restore, would leave the
-    /// cluster with a stricter hold than it has now.
-    pub async fn undo_leaves_hold(&self, active: &Active, archive: Arc<File>) -> Result<bool> {
-        let provenance = blocking(move || read_provenance(&archive)).await?;
-        let is_own =
-            cluster_record::is_of(&active.barrier, &provenance.cluster_record, &active.cluster);
-
-        // After the restore of another cluster's snapshot, the safety snapshot looks foreign too.
-        // So the undo of a secondary gets the marker of a restored secondary.
-        let is_other_secondary = !active.roles.owns_shared_data() && !is_own;
-        let of_undo = if is_other_secondary { Some(Restored::Secondary) } else { None };
-        let lasting = provenance.marker.filter(|marker| *marker == Restored::TestCopy);
-        Ok(lasting.max(of_undo) > self.restored().await?)
-    }
-}
-
-/// Returns a copy of an archive that has this hold marker.
-async fn with_marker(archive: Arc<File>, marker: Restored) -> Result<Arc<File>> {
-    let mut edits = Edits::default();
-    edits.entries.insert(HOLD_MARKER.to_owned(), Some(Bytes::from(marker_text(marker))));
-    blocking(move || edits.apply(&archive)).await.map(Arc::new)
-}
-
-/// Reports whether this cluster is a former copy that has not saved this snapshot since it opened
-/// its links. The cluster then has a [`COPY_ID`], and the snapshot has none or another one.
-async fn is_released_copy(active: &Active, provenance: &Provenance) -> Result<bool> {
-    let present = active.barrier.get(COPY_ID).await.map_err(translate)?;
-    let saved =
-        provenance.copy_id.as_ref().and_then(|it| active.barrier.decrypt_entry(COPY_ID, it).ok());
-    Ok(present.is_some() && present != saved)
+    // The markers are ordered by strictness.
+    Ok(chosen.max(lasting).max(of_links).max(saved.marker))
 }
 
 fn read_provenance(archive: &File) -> snapshot::Result<Provenance> {
@@ -158,6 +220,7 @@ fn read_provenance(archive: &File) -> snapshot::Result<Provenance> {
             HOLD_MARKER => provenance.marker = Some(parse_marker(&value)),
             cluster_record::CLUSTER => provenance.cluster_record = value,
             COPY_ID => provenance.copy_id = Some(value),
+            UNDO_ID => provenance.undo_id = Some(value),
             key => provenance.has_replication |= key.starts_with(REPLICATION),
         }
         Ok(())

@@ -247,7 +247,7 @@ pub async fn remove_parts(storage: &Arc<dyn Storage>, active: &Active) -> Result
 fn damaged(cause: impl ToString) -> plugin_api::Error {
     let message = format!(
         "the copy of the snapshot in the storage is damaged ({}); initialize an empty storage, and \
-         restore the snapshot there with -force",
+         restore the snapshot there with -force -as-original",
         cause.to_string()
     );
     plugin_api::Error::new(ErrorKind::Corrupt, message)

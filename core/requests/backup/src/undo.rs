@@ -2,6 +2,7 @@
 //! how to undo the operation with it.
 
 pub mod folders;
+pub(crate) mod ids;
 mod retention;
 pub mod window;
 
@@ -75,7 +76,7 @@ pub struct SafetySnapshot {
 impl SafetySnapshot {
     /// Returns the instructions for a restore of all data, online or else offline.
     pub fn undo_by_restore(&self) -> String {
-        self.undo_or_offline("operator snapshot restore -force -test-copy=false")
+        self.undo_or_offline("operator snapshot restore -force -as-original")
     }
 
     /// Returns the instructions for a restore with `command`, or else offline.

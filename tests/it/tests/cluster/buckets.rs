@@ -164,7 +164,7 @@ async fn an_undo_completes_the_commit_that_a_crash_has_interrupted() {
 
     let words = printed.split(['"', ' ', '\n']);
     let saved = words.into_iter().find(|word| word.contains("before-restore")).expect(&printed);
-    snapshot(&cluster, 0, &["restore", "-force", "-test-copy=false", saved]);
+    snapshot(&cluster, 0, &["restore", "-force", "-as-original", saved]);
 
     cluster.active().await;
     cluster.assert_value(0, "committed").await;
@@ -176,7 +176,7 @@ async fn an_undo_completes_the_commit_that_a_crash_has_interrupted() {
     cluster.restart(0).await;
     cluster.active().await;
 
-    let online = ["restore", "-force", "-test-copy=false", saved];
+    let online = ["restore", "-force", "-as-original", saved];
     let refused = try_snapshot(&cluster, 0, &online).unwrap_err();
     assert!(refused.contains("restore it with -config"), "{refused}");
 }

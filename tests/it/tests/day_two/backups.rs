@@ -90,7 +90,8 @@ impl Drill {
 
     fn restore_in_place(&mut self, backup: &Backup) {
         let (site, file) = (&mut self.sites[self.primary], backup.file());
-        let mut restore = vec!["operator", "snapshot", "restore"];
+        // After a rebuild, the backup is that of the lost cluster.
+        let mut restore = vec!["operator", "snapshot", "restore", "-as-original"];
         let has_other_keys = site.seal.is_none() && site.key != backup.key;
         restore.extend(has_other_keys.then_some("-force"));
         site.run(&[&restore[..], &[&file]].concat());
@@ -112,7 +113,7 @@ impl Drill {
         self.clients.direct(Vec::new());
         site.nodes.clear();
         site.key.clone_from(&backup.key);
-        site.found_raft(&[&format!("-restore={}", backup.file())]);
+        site.found_raft(&[&format!("-restore={}", backup.file()), "-as-original"]);
     }
 
     /// Disables the clients' KV mount and a mount with a non-exportable key, and recovers both.

@@ -8,7 +8,7 @@ use super::{diagnose, write};
 use crate::support::binary;
 
 const MIGRATE: &str = "migrate -config=migration.hcl";
-const IMPORT: &str = "import -from=old.hcl -config=server.hcl";
+const IMPORT: &str = "import -as-original -from=old.hcl -config=server.hcl";
 const RESTORE: &str = "snapshot restore -config=server.hcl unread.snap";
 
 /// Builds the storage plugin `own` with these properties, and returns its stanza.

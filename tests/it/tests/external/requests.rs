@@ -1,10 +1,10 @@
 //! Tests of requests, leases and logins through external plugins.
 
-use std::process::Command;
+use std::{fs::File, process::Command};
 
-use client::ApiRequest;
+use client::{ApiRequest, Transfer};
 use futures_util::future::join_all;
-use serde_json::json;
+use serde_json::{Value, json};
 use testkit::poll::until;
 
 use super::{assert_error, data, ended, get, mount, probes, process_of, put, start};
@@ -189,6 +189,30 @@ async fn no_plugin_runs_in_a_test_copy_until_its_release() {
         .await;
     root.write("sys/hold/release", &json!({})).await.unwrap();
     process_of(&root, "probe").await;
+}
+
+#[tokio::test]
+async fn only_auth_plugins_run_after_a_forced_restore_without_a_choice() {
+    let config = format!("{FILE}{}", probes(""));
+    let (original, root, keys) = TestServer::unsealed(&config).await;
+    mount(&root, "probe").await;
+    root.write("sys/auth/probe", &json!({"type": "probe"})).await.unwrap();
+    let snapshot = original.folder().join("a.snap");
+    crate::snapshots::run(&original, &keys.root_token, &["save"], &snapshot);
+
+    let (server, own, _) = TestServer::unsealed(&config).await;
+    let request = ApiRequest::post("sys/storage/raft/snapshot-force", Value::Null);
+    let file = File::open(snapshot).unwrap();
+    own.transfer(&request, Transfer::Upload(&file)).await.unwrap().check().unwrap();
+    server.unseal(&keys).await;
+
+    let nobody = server.client(None);
+    let health = get(&nobody, "sys/health").await;
+    assert!(health.status == 200 && health.text.contains("hold release"), "{}", health.text);
+    assert_eq!(put(&nobody, "auth/probe/login", json!({"name": "ada"})).await.status, 200);
+
+    let root = server.client(Some(&keys.root_token)).without_retries();
+    assert_error(&get(&root, "probe/echo").await, 503, "operator hold release");
 }
 
 #[tokio::test]

@@ -132,6 +132,7 @@ pub(super) async fn relay(stored: &str, target: String) {
 
 /// Sends a snapshot to an endpoint that restores it.
 pub(super) async fn restore(root: &Client, endpoint: &str, snapshot: &Path) -> Reply {
-    let (request, file) = (ApiRequest::new(Method::POST, endpoint), File::open(snapshot).unwrap());
+    let request = ApiRequest::new(Method::POST, endpoint).query("as_original", "true");
+    let file = File::open(snapshot).unwrap();
     root.transfer(&request, Transfer::Upload(&file)).await.unwrap()
 }

@@ -198,7 +198,8 @@ async fn a_neighbor_in_an_older_snapshot_is_not_restored() {
         let (server, _, own) =
             TestServer::unsealed_with_listener(&config, &cluster_listener()).await;
         fs::copy(&mixed, server.folder().join("a.snap")).unwrap();
-        let error = operator(&server, &own.root_token, "snapshot restore -force a.snap", 0);
+        let restore = "snapshot restore -force -as-original a.snap";
+        let error = operator(&server, &own.root_token, restore, 0);
         assert!(error.contains(&format!("the snapshot {WARNING}")), "{error}");
 
         server.unseal(&keys).await;

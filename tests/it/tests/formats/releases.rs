@@ -248,7 +248,7 @@ async fn a_mount_is_recovered_from_the_snapshot_of_7ac64174() {
     let config = format!("{SETTINGS}{}", crate::support::FILE);
     let (server, _, own) = TestServer::unsealed(&config).await;
     let file = fixture.path("raft.snap");
-    crate::snapshots::run(&server, &own.root_token, &["restore", "-force"], &file);
+    crate::snapshots::run(&server, &own.root_token, &["restore", "-force", "-as-original"], &file);
     fixture.unseal(&server).await;
     let root = server.client(Some(fixture.token("root")));
     let read = async || root.read("kv2/metadata/app").await.unwrap().unwrap().json.unwrap();

@@ -310,7 +310,7 @@ async fn a_restore_warns_when_it_discards_credentials_and_leases() {
     assert!(is_done && !text.contains("lacks") && saved_before(&text).is_some(), "{text}");
     root.read("team/db/creds/new").await.unwrap().unwrap();
     let (is_done, text) = restore(&server, &keys.root_token, "-force").await;
-    assert!(is_done && text.contains("lacks leases") && text.contains("-test-copy"), "{text}");
+    assert!(is_done && text.contains("lacks leases") && !text.contains("drill"), "{text}");
 
     change().await;
     let daily = json!({"interval": "24h", "path_prefix": server.folder()});

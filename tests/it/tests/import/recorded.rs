@@ -59,6 +59,9 @@ impl Recorded {
         command.arg(format!("-from={}", self.from.display()));
         command.arg(format!("-config={}", config.display()));
         command.args((!self.keys.is_empty()).then(|| format!("-keys-file={}", keys.display())));
+        let has_choice =
+            flags.iter().any(|flag| flag.starts_with("-as-original") || *flag == "-test-copy");
+        command.args((!has_choice).then_some("-as-original"));
         let output = command.args(flags).output().unwrap();
         let text = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
         if output.status.success() { Ok(text) } else { Err(text) }
@@ -115,6 +118,11 @@ async fn a_folder_of_openbao_with_a_shamir_seal_moves() {
 #[tokio::test]
 async fn an_import_for_a_trial_is_a_test_copy() {
     let store = Recorded::shamir();
+    let refusal = store.import(&["-as-original=false"]).unwrap_err();
+    assert!(refusal.contains("Nothing was changed") && refusal.contains("-test-copy"), "{refusal}");
+    store.import(&["-as-original=false", "-dry-run"]).unwrap();
+
+    // The import needs an empty storage, so the refusal has written nothing.
     let server = store.serve(&["-test-copy"]).await;
     let root = server.client(Some(store.root_token()));
     assert_small_content(&root).await;

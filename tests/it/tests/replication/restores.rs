@@ -22,6 +22,7 @@ async fn save(site: &Site) -> File {
 /// Restores a snapshot, and returns the warning.
 async fn restore(site: &Site, file: &File) -> String {
     let request = ApiRequest::new(Method::POST, format!("{SNAPSHOT}-force"));
+    let request = request.query("as_original", "true");
     let reply = site.client().await.transfer(&request, Transfer::Upload(file)).await.unwrap();
     assert_eq!(reply.status.as_u16(), 204, "{}", reply.text);
     reply.header_warning().unwrap_or_default().to_owned()

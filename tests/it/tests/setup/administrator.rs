@@ -49,7 +49,7 @@ impl Disaster {
         let keys = self.old.unseal_flag();
         let mut wizard = self.new.wizard(&["-first", "-restore=backup.snap", "-audit-log", &keys]);
 
-        wizard.arg("-daily-snapshots").args(flags.split_whitespace());
+        wizard.args(["-as-original", "-daily-snapshots"]).args(flags.split_whitespace());
         wizard.stdin(File::open(self.new.home().join("password")).unwrap()).output().unwrap()
     }
 

@@ -37,9 +37,12 @@ fn a_first_node_takes_a_snapshot_and_keeps_its_authority() {
     new.leaves_nothing(&["-first", "-restore=wrong", &keys, &token], "-restore");
     new.leaves_nothing(&["-first", &restore, &keys], "needs a root token");
     new.leaves_nothing(&["-first", &restore, &token], "needs the unseal keys");
+    new.leaves_nothing(&["-first", &restore, &keys, &token], "for a drill, add -test-copy");
+    new.leaves_nothing(&["-first", &restore, "-test-copy", "-as-original"], "only one of them");
+    new.leaves_nothing(&["-first", "-test-copy"], "needs -restore");
     old.first.refuses(&["-first", &restore], "already set up with other data");
 
-    let flags = ["-first", &restore, &keys, "-daily-snapshots", "-audit-log"];
+    let flags = ["-first", &restore, "-as-original", &keys, "-daily-snapshots", "-audit-log"];
     new.refuses(&[&flags[..], &["-token-file=wrong"]].concat(), "has no such token");
     assert_eq!(new.json(&[&flags[..], &[&token]].concat())["state"], "active");
     let authority = |node: &Machine| fs::read(node.dir.join("ca.pem")).unwrap();
@@ -64,7 +67,10 @@ fn the_first_daily_snapshot_has_the_authority() {
     old.first.kill_server();
     let (new, keys) = (Machine::new(), old.unseal_flag());
     let restore = format!("-restore={}", snapshot.path().display());
-    new.json(&["-first", &restore, &keys, &keys.replace("-unseal-keys-file", "-token-file")]);
+    let token = keys.replace("-unseal-keys-file", "-token-file");
+    new.json(&["-first", &restore, "-test-copy", &keys, &token]);
+    let status = old.run(&new, &["operator", "hold", "status"]);
+    assert!(status.contains("is a test copy"), "{status}");
     let authority = |node: &Machine| fs::read(node.dir.join("ca.pem")).unwrap();
     assert_eq!(authority(&new), authority(&old.first));
 }
@@ -87,7 +93,8 @@ fn data_that_needs_an_old_setting_names_it() {
     let path = format!("file_path={}", old.first.home().join("audit.log").display());
     old.run(&old.first, &["audit", "enable", "file", &path]);
     let restore = format!("-restore={}", lose(&old));
-    let flags = ["-first", &restore, &keys, &keys.replace("-unseal-keys-file", "-token-file")];
+    let token = keys.replace("-unseal-keys-file", "-token-file");
+    let flags = ["-first", &restore, "-as-original", &keys, &token];
     new.refuses(&flags, "add the settings of the old servers");
     add_setting(&new);
     assert_eq!(new.json(&flags)["state"], "active");
@@ -109,7 +116,8 @@ fn a_first_node_takes_the_snapshot_of_a_dr_secondary() {
 
     let restore = format!("-restore={}", east.first.home().join("east.snap").display());
     let keys = east.unseal_flag();
-    let flags = ["-first", &restore, &keys, &keys.replace("-unseal-keys-file", "-token-file")];
+    let token = keys.replace("-unseal-keys-file", "-token-file");
+    let flags = ["-first", &restore, "-as-original", &keys, &token];
     let output = new.wizard(&flags).output().unwrap();
     let messages = text(&output.stderr);
     assert!(output.status.success() && messages.contains("operator hold release"), "{messages}");
@@ -128,8 +136,8 @@ fn a_first_node_takes_an_import_and_plain_commands_find_it() {
     fs::write(node.home().join("new.hcl"), shown["configuration"].as_str().unwrap()).unwrap();
     let snapshot = repository().join("core/store/snapshot/tests/golden/cluster.snap");
     let mut import = node.command(&binary());
-    import.args(["operator", "import", "-config=new.hcl", "-keys-file=keys", "-from"]);
-    let output = import.arg(snapshot).output().unwrap();
+    import.args(["operator", "import", "-as-original", "-config=new.hcl", "-keys-file=keys"]);
+    let output = import.arg("-from").arg(snapshot).output().unwrap();
     assert!(output.status.success(), "{}", text(&output.stderr));
     assert!(text(&output.stdout).contains("setup -first -imported"));
     node.refuses(&["-first"], "has data of another server");
@@ -151,7 +159,10 @@ fn a_first_node_takes_an_import_and_plain_commands_find_it() {
 #[test]
 fn a_restore_that_ends_the_renewal_is_reported_and_repaired() {
     let (old, new) = (Cluster::found(&[]), Cluster::found(&[]));
-    new.run(&new.first, &["operator", "snapshot", "restore", "-force", &lose(&old)]);
+    new.run(
+        &new.first,
+        &["operator", "snapshot", "restore", "-force", "-as-original", &lose(&old)],
+    );
     let cluster = Cluster { first: new.first, keys: old.keys.clone() };
     let node = &cluster.first;
     node.json(&[&cluster.unseal_flag()]);

@@ -130,8 +130,8 @@ fn a_bucket_takes_an_import_and_a_raft_lock() {
 
     let snapshot = repository().join("core/store/snapshot/tests/golden/cluster.snap");
     let mut import = first.command(&binary());
-    import.args(["operator", "import", "-config=new.hcl", "-keys-file=keys", "-from"]);
-    let output = import.arg(snapshot).output().unwrap();
+    import.args(["operator", "import", "-as-original", "-config=new.hcl", "-keys-file=keys"]);
+    let output = import.arg("-from").arg(snapshot).output().unwrap();
     assert!(output.status.success(), "{}", text(&output.stderr));
 
     // The second run finds the lock that the first one has created.
@@ -336,7 +336,7 @@ fn a_snapshot_is_restored_beside_a_raft_lock() {
     let keys = old.unseal_flag();
     let token = keys.replace("-unseal-keys-file", "-token-file");
     let flags = ["-first", "-storage=postgresql", &url, RAFT_LOCK, &restore, &keys, &token];
-    assert_eq!(new.json(&flags)["state"], "active");
+    assert_eq!(new.json(&[&flags[..], &["-as-original"]].concat())["state"], "active");
     old.expect_secret(&new);
 }
 

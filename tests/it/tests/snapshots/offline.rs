@@ -89,7 +89,8 @@ async fn undo_twice(stanzas: &[&str]) {
         let refusal = ends_with(2, offline(&own.server, &[], &other.file));
         assert!(refusal.contains("; stop "), "{refusal}");
 
-        let slip = command(&own.server, &own.keys.root_token, &["restore", "-force"], &other.file);
+        let restore = ["restore", "-force", "-as-original"];
+        let slip = command(&own.server, &own.keys.root_token, &restore, &other.file);
         let before_slip = undo_of(slip);
         own.stop();
         let before_undo = undo_of(offline(&own.server, &[], &before_slip));
@@ -162,7 +163,7 @@ async fn wrong_input_changes_nothing() {
     put(&own.root, "a", "new").await;
     own.stop();
 
-    for flag in ["-test-copy", "-output-curl-string", "-output-policy"] {
+    for flag in ["-test-copy", "-as-original", "-output-curl-string", "-output-policy"] {
         assert!(ends_with(1, offline(&own.server, &[flag], &own.file)).contains(flag));
     }
 

@@ -4,7 +4,7 @@ use std::{
     fs,
     os::unix::fs::PermissionsExt,
     path::{Path, PathBuf},
-    process::Stdio,
+    process::{Command, Stdio},
     sync::{
         Arc,
         atomic::{AtomicUsize, Ordering::SeqCst},
@@ -16,7 +16,9 @@ use serde_json::{Value, json};
 use testkit::objects::{BUCKET, Cloud, Service};
 
 use super::{FILE, RAFT, buckets::schedule, command, get, put, run};
-use crate::support::{TestServer, cluster_listener, free_address, mount_kv, one_recovery_key};
+use crate::support::{
+    TestServer, binary, cluster_listener, free_address, mount_kv, one_recovery_key,
+};
 
 /// Restores a file, and returns standard error, as an error if the command fails.
 fn restore(server: &TestServer, token: &str, flags: &str, file: &Path) -> Result<String, String> {
@@ -182,7 +184,7 @@ async fn a_test_copy_refuses_its_original_and_refreshes_a_copy() {
     mount_kv(&own).await;
     put(&own, "a", "own").await;
     let printed = restore(&other, &own_keys.root_token, FLAGS, &file).unwrap();
-    assert!(printed.contains("other encryption keys") && printed.contains("hold release"));
+    assert!(printed.contains("other encryption keys") && !printed.contains("hold release"));
     other.unseal(&keys).await;
 
     let copy = other.client(Some(token));
@@ -195,6 +197,40 @@ async fn a_test_copy_refuses_its_original_and_refreshes_a_copy() {
     undo(&other, token, &printed);
     other.unseal(&own_keys).await;
     assert_eq!(get(&own, "a").await, "own");
+    let hold = own.read("sys/hold").await.unwrap().unwrap().text;
+    assert!(!hold.contains("hold release"), "{hold}");
+}
+
+/// Restores a file with `-force` in a terminal, types an answer, and returns the output.
+fn restore_in_terminal(server: &TestServer, token: &str, file: &Path, answer: &str) -> String {
+    let line = r#"echo "$ANSWER" | script -qec '"$PROGRAM" operator snapshot restore -force "$FILE"' /dev/null"#;
+    let mut shell = Command::new("sh");
+    shell.args(["-c", line]).env_clear().env("PATH", std::env::var_os("PATH").unwrap());
+    shell.env("PROGRAM", binary()).env("FILE", file).env("ANSWER", answer);
+    shell.env("STRONGROOM_ADDR", server.url()).env("STRONGROOM_TOKEN", token);
+
+    let output = shell.env("HOME", server.folder()).output().unwrap();
+    String::from_utf8(output.stdout).unwrap()
+}
+
+#[tokio::test]
+async fn the_command_restores_a_foreign_snapshot_only_with_a_choice() {
+    let (original, _, keys) = TestServer::unsealed(FILE).await;
+    let file = save(&original, &keys.root_token);
+    let (lab, own, own_keys) = TestServer::unsealed(FILE).await;
+    let token = &own_keys.root_token;
+
+    let refusal = restore(&lab, token, "-force", &file).unwrap_err();
+    assert!(refusal.contains("-test-copy") && refusal.contains("-as-original"), "{refusal}");
+    let refusal = restore(&lab, token, "-force -test-copy -as-original", &file).unwrap_err();
+    assert!(refusal.contains("exclude each other"), "{refusal}");
+    let printed = restore_in_terminal(&lab, token, &file, "yes");
+    assert!(printed.contains("Is this a drill?") && printed.contains("must be"), "{printed}");
+    mount_kv(&own).await;
+
+    restore_in_terminal(&lab, token, &file, "drill");
+    lab.unseal(&keys).await;
+    lab.logged("this cluster is a test copy").await;
 }
 
 /// Returns the file that the warning about a failed save names.

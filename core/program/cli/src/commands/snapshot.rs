@@ -10,7 +10,7 @@ use std::{
 };
 
 use ::offline::snapshot_keys::{KmsKey, SnapshotKeys};
-use client::{ApiRequest, Method, Transfer};
+use client::{ApiRequest, Method, Reply, Transfer};
 use serde_json::json;
 use terminal::{
     Args, Arguments, Command, Failure, Flag, Globals, Outcome, out, pairs,
@@ -18,7 +18,9 @@ use terminal::{
 };
 
 use crate::{
-    commands::operator::replication::ALLOW_UNSAVED, output_file::OutputFile, progress::Progress,
+    commands::{copy_choice::CopyChoice, operator::replication::ALLOW_UNSAVED},
+    output_file::OutputFile,
+    progress::Progress,
     session::Session,
 };
 
@@ -79,12 +81,14 @@ const RESTORE: Command = Command {
     usage: "[options] FILE",
     about: "Replaces all of the cluster's data with the snapshot's. The server checks the whole \
             file first. It also saves the present data, and prints how to undo the restore. Secrets, \
-            tokens and leases that are newer than the snapshot are gone.",
+            tokens and leases that are newer than the snapshot are gone.\n\n\
+            Another cluster's snapshot needs -test-copy or -as-original. In a terminal, the command \
+            asks instead.",
     examples: &[
         ("Restore a snapshot:", "strongroom operator snapshot restore backup.snap"),
         (
             "Restore a lost cluster's data to a new cluster:",
-            "strongroom operator snapshot restore -force -test-copy=false backup.snap",
+            "strongroom operator snapshot restore -force -as-original backup.snap",
         ),
         (
             "Restore a backup on a test cluster:",
@@ -103,7 +107,12 @@ const RESTORE: Command = Command {
         Flag::boolean(
             "test-copy",
             "With -force: the restored cluster makes no changes to external systems, and does not \
-         resume replication. Without this flag, it acts as the original.",
+             resume replication.",
+        ),
+        Flag::boolean(
+            "as-original",
+            "This cluster replaces the one that has saved the snapshot, which must be stopped. It \
+             rotates that cluster's passwords, and revokes its leases.",
         ),
         ALLOW_UNSAVED,
         REJECT_LOSSES,
@@ -173,35 +182,21 @@ fn restore(args: &Args) -> Outcome {
     }
 
     let file = open(args, Failure::Remote)?;
-    let endpoint = match (args.flags.is("force"), args.flags.boolean("test-copy")) {
-        (false, Some(true)) => {
-            return Err(Failure::local(
-                "-test-copy needs -force, because it replaces all data of the cluster that gets the \
-                 request; check that this is the test cluster, and add -force",
-            ));
-        }
-        (false, _) => "snapshot",
-        (true, Some(true)) => "snapshot-copy",
-        (true, Some(false)) => "snapshot-force",
-        (true, None) => {
-            suggest_test_copy(args);
-            "snapshot-force"
-        }
-    };
-    let mut request = ApiRequest::new(Method::POST, format!("sys/storage/raft/{endpoint}"));
-    for flag in ["allow-unsaved", "reject-losses"] {
-        if args.flags.is(flag) {
-            request = request.query(flag.replace('-', "_"), "true");
-        }
+    let choice = CopyChoice::of_flags(args)?;
+    if choice == Some(CopyChoice::TestCopy) && !args.flags.is("force") {
+        return Err(Failure::local(
+            "-test-copy needs -force, because it replaces all data of the cluster that gets the \
+             request; check that this is the test cluster, and add -force",
+        ));
     }
 
-    let context = "Error installing the snapshot";
-    let session = Session::open(args)?;
-
-    let progress = Progress::reading("Restoring the snapshot", &file);
-    let reply =
-        session.reporting(&progress).transfer(context, &request, Transfer::Upload(&file))?;
-    drop(progress);
+    let reply = match send_restore(args, &file, choice) {
+        // Only the server can tell that the snapshot comes from another cluster.
+        Err(Failure::Remote(text)) if choice.is_none() && text.contains("as_original=true") => {
+            send_restore(args, &file, Some(CopyChoice::ask(Failure::Remote(text))?))
+        }
+        sent => sent,
+    }?;
 
     if let Some(warning) = reply.header_warning() {
         out::warning(&format!("WARNING! {warning}"));
@@ -209,16 +204,44 @@ fn restore(args: &Args) -> Outcome {
     Ok(())
 }
 
-/// Warns that the restored cluster changes other systems.
-fn suggest_test_copy(args: &Args) {
-    if args.prints_requests() {
-        return;
+/// Asks the server to restore a snapshot. Without a choice, it rejects that of another cluster.
+fn send_restore(args: &Args, file: &File, choice: Option<CopyChoice>) -> Outcome<Reply> {
+    let (endpoint, parameter) = match (choice, args.flags.is("force")) {
+        (Some(CopyChoice::TestCopy), _) => ("snapshot-copy", None),
+        (Some(CopyChoice::AsOriginal), true) => ("snapshot-force", Some("as_original")),
+        (Some(CopyChoice::AsOriginal), false) => ("snapshot", Some("as_original")),
+        (None, true) => ("snapshot-force", Some("require_choice")),
+        (None, false) => ("snapshot", None),
+    };
+    let Some(parameter) = parameter else { return upload(args, file, endpoint, None) };
+
+    match upload(args, file, endpoint, Some(parameter)) {
+        // A server of 0.6.0 rejects both parameters, and acts as the original without them.
+        Err(Failure::Remote(text)) if text.contains(&format!("parameter \"{parameter}\"")) => {
+            if choice.is_none() {
+                out::warning(
+                    "WARNING! This server is too old to reject another cluster's snapshot. It acts \
+                     as the original, unless it is a test copy.",
+                );
+            }
+            upload(args, file, endpoint, None)
+        }
+        sent => sent,
     }
-    out::warning(
-        "WARNING! Unless it is a test copy, the restored cluster acts as the original: it drops the\n\
-         database users of expired leases, rotates passwords, and deletes old automatic snapshots.\n\
-         Choose with -test-copy or -test-copy=false.",
-    );
+}
+
+/// Sends a snapshot to an endpoint. `parameter` names a further query parameter that is true.
+fn upload(args: &Args, file: &File, endpoint: &str, parameter: Option<&str>) -> Outcome<Reply> {
+    let mut request = ApiRequest::new(Method::POST, format!("sys/storage/raft/{endpoint}"));
+    let flags = ["allow-unsaved", "reject-losses"].into_iter().filter(|flag| args.flags.is(flag));
+    for name in flags.chain(parameter) {
+        request = request.query(name.replace('-', "_"), "true");
+    }
+
+    let context = "Error installing the snapshot";
+    let session = Session::open(args)?;
+    let progress = Progress::reading("Restoring the snapshot", file);
+    session.reporting(&progress).transfer(context, &request, Transfer::Upload(file))
 }
 
 fn inspect(args: &Args) -> Outcome {

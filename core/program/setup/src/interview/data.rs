@@ -11,9 +11,9 @@ use crate::{
     access, files, layout,
     plan::{Duties, Origin, Role, SHAMIR, Selection},
     questions::{
-        AUDIT_LOG, DAILY_SNAPSHOTS, IMPORTED, KEY_SHARES, KEY_THRESHOLD, KEYS_FILE,
+        AS_ORIGINAL, AUDIT_LOG, DAILY_SNAPSHOTS, IMPORTED, KEY_SHARES, KEY_THRESHOLD, KEYS_FILE,
         LOGIN_PASSWORD_FILE, LOGIN_PATH, LOGIN_USER, PGP_KEYS, Question, RESTORE,
-        ROOT_TOKEN_PGP_KEY, SEAL, TOKEN_FILE, UNSEAL_KEYS_FILE,
+        ROOT_TOKEN_PGP_KEY, SEAL, TEST_COPY, TOKEN_FILE, UNSEAL_KEYS_FILE,
     },
     unseal,
 };
@@ -63,6 +63,22 @@ impl Interview<'_> {
             return Err(answers.refuse(UNSEAL_KEYS_FILE, problem));
         }
         Ok(origin)
+    }
+
+    /// Reports whether the restore of a snapshot is a drill. This question has no default.
+    pub(super) fn is_test_copy(&self) -> Outcome<bool> {
+        let answers = self.answers;
+        if answers.has(AS_ORIGINAL) || answers.text(TEST_COPY).is_some() {
+            return Ok(answers.is(TEST_COPY));
+        }
+        if self.dialog.asks() {
+            return self.dialog.confirm_in_words(TEST_COPY.prompt, TEST_COPY.help);
+        }
+
+        let problem = "the node would rotate the passwords of the old cluster, and drop its \
+                       database users; for a drill, add -test-copy; if the old cluster is gone, \
+                       add -as-original";
+        Err(answers.refuse(RESTORE, problem))
     }
 
     /// Reads a whole snapshot, and checks that the selected type of seal protects it.

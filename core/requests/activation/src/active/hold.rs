@@ -23,7 +23,9 @@ const ANSWER_WAIT_MAX: Duration = Duration::from_secs(20);
 pub enum Restored {
     /// A copy of a secondary, whose links stay closed.
     Secondary,
-    /// A test copy, which also holds its work.
+    /// A copy of which nobody has said whether it is a drill. It also holds its work.
+    Undeclared,
+    /// A test copy. It holds the same work, and further restores keep its hold.
     TestCopy,
 }
 
@@ -64,6 +66,12 @@ pub struct Hold {
 impl Reasons {
     /// Reports whether not even a request may change another system.
     pub fn holds_requests(&self) -> bool {
+        self.has_flag || self.restored.is_some_and(Restored::holds_work)
+    }
+
+    /// Reports whether the external plugins of auth methods must not run. They do run in an
+    /// undeclared copy, whose operator has not asked for a hold and must log in to release it.
+    pub(crate) fn stops_auth_plugins(&self) -> bool {
         self.has_flag || self.restored == Some(Restored::TestCopy)
     }
 
@@ -98,11 +106,21 @@ impl Reasons {
 }
 
 impl Restored {
+    /// Reports whether such a copy changes no other systems.
+    pub fn holds_work(self) -> bool {
+        self >= Self::Undeclared
+    }
+
     fn sentence(self) -> String {
         match self {
             Self::Secondary => format!(
                 "this cluster was restored from the snapshot of another secondary, so its links are \
                  closed; if that secondary is gone, run {RELEASE}"
+            ),
+            Self::Undeclared => format!(
+                "this cluster was restored from another cluster's snapshot and may be a drill, so \
+                 its links are closed and it changes no other systems; if the original is gone, \
+                 run {RELEASE}"
             ),
             Self::TestCopy => format!(
                 "this cluster is a test copy, so its links are closed and it changes no other \

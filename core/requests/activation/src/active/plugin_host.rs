@@ -33,6 +33,9 @@ use crate::{
 /// The activation whose mounts may run plugins. It stays empty on a standby.
 pub(crate) type ActiveSlot = Arc<OnceLock<Weak<Active>>>;
 
+/// Reports whether a hold stops a plugin.
+type IsHeld = fn(&Reasons) -> bool;
+
 /// What the plugins of one namespace have in common.
 struct NamespaceHost {
     active: ActiveSlot,
@@ -125,21 +128,14 @@ impl NamespaceHost {
     fn active(&self) -> Result<Arc<Active>> {
         self.active.get().and_then(Weak::upgrade).ok_or_else(no_longer_active)
     }
-}
 
-#[async_trait]
-#[outlined]
-impl ProcessHost for NamespaceHost {
-    fn group(&self) -> &str {
-        &self.group
-    }
-
-    fn check_may_run(&self) -> Result<()> {
+    /// Fails if the activation has ended, or if `is_held` applies to its hold.
+    fn check_unless_held(&self, is_held: IsHeld) -> Result<()> {
         let active = self.active()?;
 
         // The timers of a plugin can change other systems at any time.
         let reasons = active.hold().reasons();
-        if reasons.holds_requests() {
+        if is_held(&reasons) {
             let text = format!("no external plugin runs, because {}", reasons.describe());
             return Err(Error::new(Code::Unavailable, text));
         }
@@ -151,7 +147,8 @@ impl ProcessHost for NamespaceHost {
         }
     }
 
-    async fn must_end(&self) {
+    /// Waits until the activation ends, or until `is_held` applies to its hold.
+    async fn ended_or_held(&self, is_held: IsHeld) {
         let Ok(active) = self.active() else { return };
         let lease = Arc::clone(&active.leader_lease);
         let hold = Arc::clone(&active.namespaces.shared.hold);
@@ -160,8 +157,24 @@ impl ProcessHost for NamespaceHost {
 
         tokio::select! {
             () = lease.ended() => {}
-            () = hold.until(Reasons::holds_requests) => {}
+            () = hold.until(is_held) => {}
         }
+    }
+}
+
+#[async_trait]
+#[outlined]
+impl ProcessHost for NamespaceHost {
+    fn group(&self) -> &str {
+        &self.group
+    }
+
+    fn check_may_run(&self) -> Result<()> {
+        self.check_unless_held(Reasons::holds_requests)
+    }
+
+    async fn must_end(&self) {
+        self.ended_or_held(Reasons::holds_requests).await;
     }
 
     fn time_left(&self) -> Option<Duration> {
@@ -188,6 +201,14 @@ impl DatabaseHost for NamespaceHost {
 impl MountHost {
     fn active(&self) -> Result<Arc<Active>> {
         self.namespace_host.active()
+    }
+
+    /// Returns the test for the holds that stop this mount's plugin.
+    fn hold_test(&self) -> IsHeld {
+        match self.class {
+            MountClass::Auth => Reasons::stops_auth_plugins,
+            MountClass::Secret => Reasons::holds_requests,
+        }
     }
 
     fn namespace(&self, active: &Active) -> Result<Arc<NamespaceState>> {
@@ -254,11 +275,11 @@ impl ProcessHost for MountHost {
         }
 
         self.check_released()?;
-        self.namespace_host.check_may_run()
+        self.namespace_host.check_unless_held(self.hold_test())
     }
 
     async fn must_end(&self) {
-        self.namespace_host.must_end().await;
+        self.namespace_host.ended_or_held(self.hold_test()).await;
     }
 
     fn time_left(&self) -> Option<Duration> {

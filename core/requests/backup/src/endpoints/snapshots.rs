@@ -3,20 +3,22 @@
 
 use std::sync::Arc;
 
-use activation::Active;
+use activation::{Active, hold::Restored};
 use logical::{IfUnsaved, NodeAction};
 use sdk::{Context, Error, Flag, JsonSchema, Nothing, Reply, Result, Routes, Writes};
 use serde::Deserialize;
 use sys::Services;
 
-use crate::{Archives, archive_error, schedules::Schedules};
+use crate::{Archives, archive_error, copy::Choice, schedules::Schedules};
 
 const SURVIVORS: &str = "A restore undoes the revocations of tokens, secret IDs and certificates \
     since the snapshot, so repeat them. Secrets that were issued since then, such as database \
     users, have no lease and stay valid. Remove them in the other system.";
+const ON_HOLD: &str = "The restored cluster is on hold, and changes no other systems. If it must \
+    replace the original, run \"strongroom operator hold release\".";
 
 pub(super) fn routes(routes: &mut Routes<Services>) {
-    let help = "Takes a snapshot, or restores one from the same cluster.";
+    let help = "Takes a snapshot, or restores one that a seal of this cluster opens.";
     routes
         .at("storage/raft/snapshot", help)
         .flags(&[Flag::OnDrSecondaries, Flag::RelaysReads, Flag::Archive])
@@ -47,6 +49,12 @@ struct Restore {
     /// Query parameter: whether the restore continues if the present data cannot be saved first.
     /// A forced restore and a test copy imply it.
     allow_unsaved: bool,
+    /// Query parameter: whether this cluster replaces the other cluster that has saved the
+    /// snapshot. It then rotates that cluster's passwords, and revokes its leases.
+    as_original: bool,
+    /// Query parameter: whether `snapshot-force` rejects another cluster's snapshot without
+    /// `as_original`, as `snapshot` does. Otherwise the restored cluster starts on hold.
+    require_choice: bool,
 }
 
 /// The snapshots that an endpoint restores.
@@ -88,9 +96,23 @@ async fn restore_copy(sys: &Services, cx: Context<'_>, input: Restore) -> Result
     restore(sys, cx, input, Mode::TestCopy).await
 }
 
+/// Returns what a request says about the snapshot of another cluster.
+fn choice_of(input: &Restore, mode: Mode) -> Result<Choice> {
+    match mode {
+        Mode::TestCopy if input.as_original => Err(Error::invalid(
+            "a test copy does not act as the original; remove as_original, or use snapshot-force",
+        )),
+        Mode::TestCopy => Ok(Choice::TestCopy),
+        _ if input.as_original => Ok(Choice::AsOriginal),
+        Mode::Any if !input.require_choice => Ok(Choice::Undeclared),
+        Mode::Any | Mode::Own => Ok(Choice::Required),
+    }
+}
+
 /// Receives and checks a snapshot archive. The node replaces its data only after the request is
 /// committed and audited, because the snapshot may contain other tokens and audit devices.
 async fn restore(sys: &Services, cx: Context<'_>, input: Restore, mode: Mode) -> Result<Reply> {
+    let choice = choice_of(&input, mode)?;
     let upload = cx.request.upload.as_ref();
     let upload = upload.ok_or_else(|| Error::invalid("the request contains no snapshot"))?;
     let archive = upload.file().await?;
@@ -108,15 +130,20 @@ async fn restore(sys: &Services, cx: Context<'_>, input: Restore, mode: Mode) ->
         ));
     }
 
-    let archive = archives.mark_copy(&active, archive, mode == Mode::TestCopy).await?;
+    let (archive, marker) = archives.mark_copy(&active, archive, choice).await?;
     // The node checks again after it has stopped all writes. A refusal here disturbs no client.
     if input.reject_losses {
         archives.losses(&*sys.part()?, Arc::clone(&archive), input.reject_losses).await?;
     }
 
-    // The original of a test copy still has the later leases.
-    let warning = if mode == Mode::TestCopy { None } else { Some(SURVIVORS) };
-    let reply = Reply::none().with_warnings(warning);
+    let mut warnings = Vec::new();
+    // A test copy is meant to be on hold, and its original still has the later leases.
+    if mode != Mode::TestCopy {
+        warnings.extend(marker.is_some_and(Restored::holds_work).then_some(ON_HOLD));
+        warnings.push(SURVIVORS);
+    }
+
+    let reply = Reply::none().with_warnings(warnings);
     let rejects_losses = input.reject_losses;
     let allows_unsaved = input.allow_unsaved || is_forced;
     let if_unsaved = IfUnsaved::from_parameters(allows_unsaved, rejects_losses);

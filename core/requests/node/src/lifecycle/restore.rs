@@ -27,8 +27,6 @@ use crate::{HealthState, Node, lifecycle::reopen::Reloaded};
 /// Disk space that a restore needs, as a multiple of its archive: for the log or the staged copy, for
 /// the new entries, and for an edited archive.
 const ROOM_FACTOR: u64 = 3;
-const RELEASE_HOLD: &str = "\nAfter an undo with a token, the cluster is on hold. Log in as before, \
-    and run \"strongroom operator hold release\".";
 const PRIMARY_WARNING: &str = "Secondaries may stop following, also after an undo. Check \
     \"strongroom operator replication status\", and run update-primary on them once the data here \
     is right.";
@@ -92,9 +90,6 @@ impl Node {
         let opens_undo_window = matches!(saved, Ok(Some(_)));
         let undo = match saved {
             Ok(None) => None,
-            Ok(Some(saved)) if archives.undo_leaves_hold(active, Arc::clone(archive)).await? => {
-                Some(saved.undo_by_restore() + RELEASE_HOLD)
-            }
             // The snapshot keeps the keys, so the advice names a restore without force. The
             // operator's policy may not allow a forced one.
             Ok(Some(saved)) if losses.keeps_keys && !restore.is_forced => {

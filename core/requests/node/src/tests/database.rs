@@ -14,6 +14,7 @@ use crate::tests::server::{Server, TestRequest};
 mod closing;
 mod conditions;
 mod dr_wait;
+mod drills;
 mod engine;
 mod handlers;
 mod hanging;

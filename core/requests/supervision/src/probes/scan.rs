@@ -67,7 +67,7 @@ struct Scan<'a> {
     facts: &'a Facts,
     root: &'a dyn View,
     catalog: Arc<BackendCatalog>,
-    /// Whether the cluster is a test copy, or the server has the flag `-hold`. No probe then starts
+    /// Whether the cluster is a held copy, or the server has the flag `-hold`. No probe then starts
     /// a plugin or contacts the server of a mount. Audit devices are still probed.
     is_held: bool,
     found: BTreeMap<Key, Probe>,
@@ -90,13 +90,13 @@ pub(super) async fn scan(
         reads: AtomicU32::new(0),
     };
 
-    let known = earlier.lock().is_test_copy;
-    let is_test_copy = match known {
+    let known = earlier.lock().is_held_copy;
+    let is_held_copy = match known {
         Some(known) => known,
-        None => archives.restored().await? == Some(Restored::TestCopy),
+        None => archives.restored().await?.is_some_and(Restored::holds_work),
     };
-    earlier.lock().is_test_copy = Some(is_test_copy);
-    let is_held = is_test_copy || facts.hold_flag.lock().is_some();
+    earlier.lock().is_held_copy = Some(is_held_copy);
+    let is_held = is_held_copy || facts.hold_flag.lock().is_some();
 
     let catalog = detached_catalog((facts.settings.backend_types)());
     let mut scan = Scan { facts, root: &view, catalog, is_held, found: BTreeMap::new() };

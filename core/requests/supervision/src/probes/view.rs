@@ -20,7 +20,7 @@ const EARLIER_BYTES_MAX: usize = 4 << 20;
 /// What earlier scans have read. Later scans reuse it while the storage is idle.
 pub(super) struct EarlierReads {
     pub(super) since: Instant,
-    pub(super) is_test_copy: Option<bool>,
+    pub(super) is_held_copy: Option<bool>,
     values: BTreeMap<String, Option<Bytes>>,
     /// Listings by their prefix, start and limit.
     pages: BTreeMap<(String, String, usize), Page>,
@@ -31,7 +31,7 @@ impl Default for EarlierReads {
     fn default() -> Self {
         Self {
             since: Instant::now(),
-            is_test_copy: None,
+            is_held_copy: None,
             values: BTreeMap::new(),
             pages: BTreeMap::new(),
             bytes: 0,

@@ -62,6 +62,7 @@ async fn measure(binary: &Path, peer: &Path, count: usize) -> Result<()> {
     let target = configure(folder, &unseal_body)?;
     let mut command = child_command(binary);
     command.args(["operator", "import", "-from=backup.snap", "-keys-file=keys", "-config", CONFIG]);
+    command.arg("-as-original");
     let imported = complete(command, folder).await?;
 
     let mut command = child_command(binary);

@@ -148,7 +148,7 @@ fn restore_old_snapshot(scene: &mut Scene<'_>) -> String {
 
 fn restore_foreign_snapshot(scene: &mut Scene<'_>) -> String {
     let backup = Backup::save(scene.start_lab(), false);
-    let copy = *scene.random.choose(&["-test-copy", "-test-copy=false"]).unwrap();
+    let copy = *scene.random.choose(&["-test-copy", "-as-original"]).unwrap();
     println!("  {copy}");
     run(scene.restore(scene.site.active(), &["-force", copy, &backup.file()]), Exit::Success)
 }
@@ -170,7 +170,7 @@ fn restore_on_standby(scene: &mut Scene<'_>) -> String {
 fn restore_on_secondary(scene: &mut Scene<'_>) -> String {
     let backup = Backup::save(scene.primary, false);
     let node = scene.random.below(scene.site.nodes.len());
-    run(scene.restore(node, &["-force", &backup.file()]), Exit::Success)
+    run(scene.restore(node, &["-force", "-as-original", &backup.file()]), Exit::Success)
 }
 
 /// Restores offline after stopping no node, or only one standby.

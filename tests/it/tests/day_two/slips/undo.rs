@@ -57,9 +57,6 @@ pub(super) fn follow(printed: &str, site: &Site, tokens: &[String]) -> Repair {
             .into_iter()
             .try_for_each(|node| site.attempt_on(node, &["read", SCHEDULE]).map(drop))
     });
-    if printed.contains("strongroom operator hold release") {
-        site.run(&["operator", "hold", "release"]);
-    }
 
     let is_recovery = online.iter().all(|line| line.contains("snapshot recover"));
     if is_recovery { Repair::Recovery } else { Repair::Online }

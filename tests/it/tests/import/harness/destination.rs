@@ -67,13 +67,15 @@ impl Destination {
         self.folder.path()
     }
 
-    /// Returns `operator import` with the flags `-from` and `-config`. Its temporary files go into
-    /// the folder of the destination.
+    /// Returns `operator import` with `-as-original`, `-from` and `-config`. Its temporary files go
+    /// into the folder of the destination.
     pub(crate) fn command(&self, from: &Path) -> Command {
         let mut command = Command::new(binary());
         command.env_clear().env("HOME", self.folder()).env("TMPDIR", self.folder());
         command.env("PATH", std::env::var_os("PATH").unwrap()).envs(self.variables.iter().cloned());
-        command.args(["operator", "import"]).arg(format!("-from={}", from.display()));
+        command
+            .args(["operator", "import", "-as-original"])
+            .arg(format!("-from={}", from.display()));
         command.arg(format!("-config={}", self.folder().join("strongroom.hcl").display()));
         command.stdin(Stdio::null());
         command

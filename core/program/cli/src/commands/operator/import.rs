@@ -14,7 +14,11 @@ use offline::import::{Import, ImportOptions, ImportState, Imported, Unseal, Unse
 use server::ServerOptions;
 use terminal::{Args, Arguments, Command, Failure, Flag, Globals, Outcome, out, pasted};
 
-use crate::{commands::server::log_flags, progress::Progress, prompt};
+use crate::{
+    commands::{copy_choice::CopyChoice, server::log_flags},
+    progress::Progress,
+    prompt,
+};
 
 const FLAGS: &[Flag] = &[
     Flag::text(
@@ -30,6 +34,11 @@ const FLAGS: &[Flag] = &[
         "test-copy",
         "Import as a test copy. The new server revokes no leases and rotates no passwords in \
          external systems until \"strongroom operator hold release\".",
+    ),
+    Flag::boolean(
+        "as-original",
+        "The new server replaces the old ones, which must be stopped. It revokes their leases and \
+         rotates their passwords.",
     ),
     Flag::text("skip", "Skip this mount or item, and everything under its path. May be repeated."),
     Flag::text(
@@ -54,6 +63,8 @@ pub(super) const COMMAND: Command = Command {
             unseal keys or the KMS key stay the same, and clients keep their tokens. The source \
             does not change. Stop the old servers first, and run the command as the new server's \
             user.\n\n\
+            Unless it is a dry run, the import needs -as-original or -test-copy. In a terminal, the \
+            command asks instead.\n\n\
             Anything that cannot be migrated stops the import before its first write, unless -skip \
             names it. After an interruption, run the same command again.",
     examples: &[
@@ -63,7 +74,7 @@ pub(super) const COMMAND: Command = Command {
         ),
         (
             "Import a snapshot:",
-            "strongroom operator import -from=vault.snap -config=strongroom.hcl",
+            "strongroom operator import -from=vault.snap -config=strongroom.hcl -as-original",
         ),
     ],
     flags: &[FLAGS],
@@ -85,6 +96,7 @@ fn run(args: &Args) -> Outcome {
     let server =
         ServerOptions { config: config.iter().map(PathBuf::from).collect(), ..log_flags(args)? };
     let import = Import::load(Path::new(from), &server)?;
+    let is_test_copy = is_test_copy(args)?;
 
     // The spinner must disappear while the user enters keys, so `ask` and `read` remove it. The
     // next call of `show` creates it again.
@@ -105,7 +117,7 @@ fn run(args: &Args) -> Outcome {
 
     let options = ImportOptions {
         is_dry_run: args.flags.is("dry-run"),
-        is_test_copy: args.flags.is("test-copy"),
+        is_test_copy,
         skips: args.flags.each("skip").into_iter().map(str::to_owned).collect(),
         work_folder: text("work-dir").map(PathBuf::from),
         keys: if file.is_some() { UnsealKeys::Given(&read) } else { UnsealKeys::Asked(&ask) },
@@ -115,7 +127,21 @@ fn run(args: &Args) -> Outcome {
     let imported = import.run(&options, &show);
     spinner().take();
     let imported = imported.map_err(|it| Failure::remote(format!("Error importing: {it}")))?;
-    conclude(&imported, &warnings, &next_steps(&imported, &config, options.is_test_copy))
+    conclude(&imported, &warnings, &next_steps(&imported, &config, is_test_copy))
+}
+
+/// Reports whether the import is a drill. Only a dry run, which writes nothing, needs no choice.
+fn is_test_copy(args: &Args) -> Outcome<bool> {
+    let choice = match CopyChoice::of_flags(args)? {
+        Some(choice) => choice,
+        None if args.flags.is("dry-run") => return Ok(false),
+        None => CopyChoice::ask(Failure::local(
+            "The new server would rotate the passwords of the old servers, and drop their database \
+             users. Nothing was changed. For a trial beside them, add -test-copy. If they are \
+             stopped for good, add -as-original.",
+        ))?,
+    };
+    Ok(choice == CopyChoice::TestCopy)
 }
 
 fn ask_for_key(question: &str) -> Result<Secret<String>, String> {
@@ -151,7 +177,7 @@ fn conclude(imported: &Imported, warnings: &[String], steps: &[String]) -> Outco
         ),
         ImportState::Checked => out::line(
             "Success! The dry run has found no problem, and has written nothing.\nStop the old \
-             servers, and run the command without -dry-run.",
+             servers, and run the command with -as-original instead of -dry-run.",
         ),
         ImportState::Written(entries) => {
             out::line(&format!("Success! Imported and verified {entries} entries.\n\nNext steps:"));

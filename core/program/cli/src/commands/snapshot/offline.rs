@@ -39,7 +39,7 @@ const CLUSTER_STEPS: &str = "This node is now the only member of its cluster. If
     run \"operator peer create -node-id=ID\" here, and \"operator setup -join\" there.";
 
 pub(super) fn restore(args: &Args) -> Outcome {
-    let online_only = ["test-copy", "output-curl-string", "output-policy"];
+    let online_only = ["test-copy", "as-original", "output-curl-string", "output-policy"];
     if let Some(flag) = online_only.into_iter().find(|flag| args.flags.is(flag)) {
         let problem = format!("-{flag} works only with a running server; remove it or -config");
         return Err(Failure::Local(problem));

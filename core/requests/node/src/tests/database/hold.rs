@@ -26,7 +26,8 @@ const SNAPSHOT: &str = "sys/storage/raft/snapshot";
 async fn restore(site: &Site, origin: &Site, ending: &str) {
     let saved = origin.send(TestRequest::new(Operation::Read, SNAPSHOT)).await.unwrap();
     let path = format!("{SNAPSHOT}{ending}");
-    let request = site.request(&TestRequest::new(Operation::Update, &path));
+    let choice = json!({"as_original": ending == "-force"});
+    let request = site.request(&TestRequest::new(Operation::Update, &path).with(choice));
     let upload = Arc::new(CompleteUpload(saved.archive.unwrap()));
     site.node.handle(Request { upload: Some(upload), ..request }).await.unwrap();
 }
@@ -65,7 +66,7 @@ async fn a_test_copy_changes_no_database_until_its_release() {
     let lease = west.send(create_user()).await.unwrap().lease_id;
     west.write("sys/leases/revoke", json!({"lease_id": lease})).await;
     let mut lab = copy_of(&west, "-copy").await;
-    // A further restore without the flag keeps the hold.
+    // A further restore keeps the hold, whatever its choice.
     restore(&lab, &west, "-force").await;
     west.kill().await;
     let calls = database.calls();

@@ -24,7 +24,7 @@ use testkit::flaky::{FlakyStorage, KINDS, Kind, Power};
 
 use super::{Content, FORCE, SNAPSHOT, SingleNode, until};
 use crate::{
-    HEARTBEAT_KEY, HealthState, Lock, Node, RESTORE_MARKER, UnsealRequest,
+    HEARTBEAT_KEY, HOLD_MARKER, HealthState, Lock, Node, RESTORE_MARKER, UnsealRequest,
     tests::{READ, server::Server},
 };
 
@@ -34,6 +34,10 @@ const PARTS: &str = "core/restore-parts/";
 
 /// Removes the entries that a restore does not replace.
 fn comparable(mut entries: Entries) -> Entries {
+    // The restore of another cluster's snapshot adds these entries.
+    for key in [HOLD_MARKER, "core/restore-undo-id", "core/restore-replaced-ids"] {
+        entries.remove(key);
+    }
     entries.retain(|key, _| key != ACTIVATION && key != HEARTBEAT_KEY && !key.starts_with(PARTS));
     entries
 }
