@@ -228,7 +228,7 @@ impl Identities {
     }
 
     /// Reports whether an entity would lose a restriction if a login changed the groups of `alias`
-    /// from `before` to `after`. A renewal may, because its user cannot choose the groups.
+    /// from `before` to `after`. Returns false for a renewal, whose user cannot choose the groups.
     pub(crate) async fn sheds_restriction(
         &self,
         view: &dyn View,

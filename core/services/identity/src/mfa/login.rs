@@ -159,6 +159,7 @@ impl Identities {
     }
 
     /// Stores the groups and the metadata that a login has reported. That may start a new epoch.
+    /// Fails if the alias has left the entity whose factors were checked.
     async fn update_alias(
         &self,
         view: &dyn View,
@@ -169,9 +170,11 @@ impl Identities {
         let entity = self.link(view, memo, Link { creates: false, ..link }).await?;
 
         let login = &mut pending.login;
-        if let Some(entity) = entity.filter(|it| it.has_id(&login.entity_id)) {
-            login.entity_epoch = entity.epoch(&login.entity_id);
-        }
+        let entity = entity
+            .filter(|it| it.has_id(&login.entity_id))
+            .ok_or_else(|| Error::invalid("the entity of this user has changed; log in again"))?;
+
+        login.entity_epoch = entity.epoch(&login.entity_id);
         Ok(())
     }
 }
