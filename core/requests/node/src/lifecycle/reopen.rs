@@ -65,12 +65,9 @@ impl Node {
     async fn replace_invalid(&self, invalid: &Arc<Active>, reason: Invalidation) -> Result<()> {
         match reason {
             Invalidation::Outdated | Invalidation::NewRole => self.reopen(invalid).await,
-            // A rollback also replaces the claim. The reload tells the two causes apart.
-            Invalidation::Deposed if self.facts.watches_for_rollback() => {
-                self.reopen(invalid).await
-            }
-            // A single server goes on if the storage has its claim again.
-            Invalidation::Deposed if !self.has_ha() && !self.has_other_claim(invalid).await? => {
+            // A rollback also replaces the claim, and a missing claim may come back. The reload
+            // tells these causes from a takeover.
+            Invalidation::Deposed if self.facts.watches_for_rollback() || !self.has_ha() => {
                 self.reopen(invalid).await
             }
             Invalidation::Deposed => {
@@ -85,7 +82,6 @@ impl Node {
     async fn has_other_claim(&self, invalid: &Active) -> Result<bool> {
         let found = invalid.barrier.find_claim(ACTIVATION).await.map_err(translate)?;
         let Some(owner) = found.owner() else {
-            self.facts.checks.lock().has_failed_reload = true;
             let why = "the entry core/activation is missing or corrupt, so this server waits for it; \
                        check the storage backend, or restart the server after an offline restore \
                        or a repair";
