@@ -30,6 +30,9 @@ mod validation;
 const STANDBY_CHECK_PERIOD: Duration = Duration::from_millis(100);
 /// Duration of a session after which an earlier problem counts as new if it returns.
 const RECOVERED: Duration = Duration::from_secs(60);
+/// Number of sessions in a row that must end with a problem before it is reported. A failover or a
+/// restore can cause most problems once.
+const REPEATS_MIN: u32 = 2;
 
 /// The connection of a standby to the active node.
 #[async_trait]
@@ -52,7 +55,7 @@ impl Node {
 
     /// Reports whether this node is a standby that answers reads.
     pub fn reads_on_standby(&self) -> bool {
-        self.read_state().is_some()
+        self.read_state().is_some_and(|state| state.active.audit.accepts_entries())
     }
 
     /// Answers a request on a standby, or returns why the active node must do it. The request has
@@ -122,11 +125,11 @@ fn report(node: &Weak<Node>, problem: &Problem, repeats: u32) {
     let Some(node) = node.upgrade() else { return };
 
     // The end of the time as a standby also ends the session, but is no problem.
-    let is_lasting = repeats >= problem.repeats_min() && node.facts.as_standby().is_some();
+    let is_lasting = repeats >= REPEATS_MIN && node.facts.as_standby().is_some();
     let advice = if is_lasting { problem.advice() } else { None };
     *node.facts.standby_problem.lock() = advice;
 
-    let is_news = repeats == problem.repeats_min();
+    let is_news = repeats == REPEATS_MIN;
     match advice {
         Some(advice) if is_news && problem.is_expected() => tracing::info!("{advice}"),
         Some(advice) if is_news => tracing::warn!(detail = problem.detail(), "{advice}"),

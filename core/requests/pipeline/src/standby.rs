@@ -11,7 +11,7 @@ use activation::{
     read_state::{Confirmation, Conflict, ReadState, Reads},
 };
 use barrier::ReadSet;
-use logical::{Request, Response, Writes, budget, has_client_left, unless_abandoned};
+use logical::{Request, Response, Writes, budget, unless_abandoned};
 use quota::Kind;
 
 use crate::{
@@ -44,7 +44,7 @@ pub enum Forward {
     RateLimit,
     /// The active node has changed what the request has read.
     Conflict,
-    /// No audit device has accepted an entry.
+    /// No audit device accepts entries.
     Audit,
     /// The standby has no state to read from, or the active node has not answered.
     Unavailable,
@@ -86,6 +86,10 @@ pub async fn serve(state: &ReadState, mut request: Request) -> Result<Response, 
     if !paths::allows_request(&request, active.roles) || !active.performance.has_data() {
         return Err(Forward::Endpoint);
     }
+    // Test entries find out when a device works again, so that a broken one delays no request.
+    if !active.audit.accepts_entries() {
+        return Err(Forward::Audit);
+    }
 
     let namespace = locate(active, &mut request).await?;
     if (namespace.quotas.all.has_any(Kind::RateLimit) && has_rate_limit(&namespace, &request))
@@ -106,7 +110,7 @@ pub async fn serve(state: &ReadState, mut request: Request) -> Result<Response, 
         Ok(response) => {
             let completed = Completed { response, impact: Impact::Unchanged };
             let closed = write_response_entry(audited, Ok(completed)).await;
-            closed.map(|response| *response).map_err(|_| audit_failure(state))
+            closed.map(|response| *response).map_err(|_| Forward::Audit)
         }
         Err(reason) => {
             audited.trail.close_as_forwarded().await;
@@ -145,7 +149,7 @@ async fn run_with_retries<'r>(
         active.metrics.checked_token(start);
 
         let entry = write_request_entry(active, audited, decided).await;
-        let RequestState { decided, memo, .. } = entry.map_err(|_| audit_failure(state))?;
+        let RequestState { decided, memo, .. } = entry.map_err(|_| Forward::Audit)?;
         let Decided::Allowed(allowed) = decided else { return Err(Forward::Refused) };
 
         let handled =
@@ -258,13 +262,4 @@ fn needs_active_node(response: &Response) -> bool {
         || response.auth.is_some()
         || response.then.is_some()
         || response.awaited_intent.is_some()
-}
-
-/// Stops the reads of this standby for a while, so that a broken device does not delay each request.
-fn audit_failure(state: &ReadState) -> Forward {
-    // The cancellation of a request is no failure of a device.
-    if !has_client_left() {
-        state.audit_failed.notify_one();
-    }
-    Forward::Audit
 }

@@ -1,7 +1,8 @@
 //! Writes the entries of one request or response to all devices.
 //!
 //! A request waits for each device. The exception is a stalled file: the request continues as soon
-//! as another device has accepted its entry, and the entry for the file stays in its queue.
+//! as another device has accepted its entry, and the entry for the file stays in its queue. A
+//! standby continues in any case, because it can forward the request ([`OnStall`]).
 //!
 //! A file has *stalled* if one write has blocked for [`STALL_TIME`], for example on a pipe that
 //! nobody reads.
@@ -18,24 +19,34 @@ const TEST_TIME_MAX: Duration = Duration::from_secs(10);
 /// A running write, which returns whether the device has accepted the entry.
 type Write<'a> = Pin<Box<dyn Future<Output = bool> + Send + 'a>>;
 
+/// What a request does if a file has stalled, and no other device has accepted its entry.
+#[derive(Clone, Copy, Eq, PartialEq)]
+pub(crate) enum OnStall {
+    Wait,
+    /// The entry counts as not logged, although the file may still get it.
+    Fail,
+}
+
 /// The results of the devices that have got their entry so far.
 pub(crate) struct Delivery<'a> {
     request: &'a str,
     has_one_device: bool,
+    on_stall: OnStall,
     is_accepted: bool,
     stalled: Vec<Write<'a>>,
 }
 
 impl<'a> Delivery<'a> {
     /// Begins the delivery for the request with this ID, to this number of devices.
-    pub(crate) fn new(request: &'a str, devices: usize) -> Self {
-        Self { request, has_one_device: devices == 1, is_accepted: false, stalled: Vec::new() }
+    pub(crate) fn new(request: &'a str, devices: usize, on_stall: OnStall) -> Self {
+        let has_one_device = devices == 1;
+        Self { request, has_one_device, on_stall, is_accepted: false, stalled: Vec::new() }
     }
 
-    /// Writes an entry to a device. Returns early if one of several devices stalls.
+    /// Writes an entry to a device. Returns early if it stalls, unless the request must wait for it.
     pub(crate) async fn write(&mut self, opened: &'a OpenDevice, entry: Vec<u8>) {
         let request = self.request;
-        if self.has_one_device {
+        if self.has_one_device && self.on_stall == OnStall::Wait {
             self.is_accepted = opened.write(&entry, request).await;
             return;
         }
@@ -49,17 +60,17 @@ impl<'a> Delivery<'a> {
     }
 
     /// Waits until a device has accepted its entry, or all have failed. Returns `true` in the first
-    /// case.
+    /// case. With [`OnStall::Fail`], a stalled file has failed.
     pub(crate) fn finish(mut self) -> impl Future<Output = bool> {
         poll_fn(move |context| {
-            let Self { is_accepted, stalled, .. } = &mut self;
+            let Self { is_accepted, stalled, on_stall, .. } = &mut self;
             stalled.retain_mut(|write| {
                 let result = write.as_mut().poll(context);
                 *is_accepted |= result == Poll::Ready(true);
                 result.is_pending()
             });
 
-            match *is_accepted || stalled.is_empty() {
+            match *is_accepted || stalled.is_empty() || *on_stall == OnStall::Fail {
                 true => Poll::Ready(*is_accepted),
                 false => Poll::Pending,
             }

@@ -38,6 +38,27 @@ impl Broker {
         }
     }
 
+    /// Opens each device again whose last entry has failed, and then tests it.
+    pub async fn retry_failed_devices(&self) {
+        for opened in &self.state.load_full().devices {
+            if opened.results.has_failed() && opened.device.busy_time() < STALL_TIME {
+                // The test shows whether the device works.
+                drop(unless_stalled(&*opened.device, STALL_TIME, opened.device.reopen()).await);
+            }
+        }
+        self.test_failed_devices().await;
+    }
+
+    /// Reports whether the next entry will probably be logged without delay. That needs a device
+    /// that has not stalled and has accepted its last entry, unless there are no devices.
+    pub fn accepts_entries(&self) -> bool {
+        let devices = &self.state.load().devices;
+        devices.is_empty()
+            || devices
+                .iter()
+                .any(|it| !it.results.has_failed() && it.device.busy_time() < STALL_TIME)
+    }
+
     /// Returns the devices that do not work.
     pub fn health(&self) -> AuditHealth {
         let state = self.state.load();

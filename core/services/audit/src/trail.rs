@@ -1,6 +1,13 @@
 //! The audit broker, which writes entries to all devices, and the audit trail of one request.
 
-use std::{pin::pin, sync::Arc, time::Instant};
+use std::{
+    pin::pin,
+    sync::{
+        Arc,
+        atomic::{AtomicBool, Ordering::Relaxed},
+    },
+    time::Instant,
+};
 
 use arc_swap::ArcSwap;
 use logical::{Clock, Error, Result, unless_abandoned};
@@ -8,7 +15,7 @@ use tokio::sync::{Semaphore, SemaphorePermit};
 
 use crate::{
     AuditedRequest, AuditedResult, DeviceRestrictions,
-    delivery::{Delivery, unless_stalled},
+    delivery::{Delivery, OnStall, unless_stalled},
     device::{STALL_TIME, stalled},
     entry::{EntryFormat, Headers, SharedFields},
     open_device::OpenDevice,
@@ -28,6 +35,7 @@ pub struct Broker {
     pub(crate) clock: Clock,
     /// Restrictions on audit devices that clients enable.
     pub(crate) restrictions: DeviceRestrictions,
+    fails_on_stall: AtomicBool,
     meters: Arc<Meters>,
 }
 
@@ -82,7 +90,14 @@ impl Broker {
                 failures: metrics::counter!("vault.audit.log_response_failure"),
             },
         });
-        Self { state: Arc::default(), clock, restrictions, meters }
+        let fails_on_stall = AtomicBool::new(false);
+        Self { state: Arc::default(), clock, restrictions, fails_on_stall, meters }
+    }
+
+    /// Makes an entry fail instead of waiting, if only a stalled file could still accept it. A
+    /// standby calls this, because it can forward the request.
+    pub fn fail_on_stall(&self) {
+        self.fails_on_stall.store(true, Relaxed);
     }
 
     /// Writes the audit entry of a request. `error` is the reason why the request will be refused,
@@ -105,7 +120,9 @@ impl Broker {
 
         let began = Instant::now();
         let now = self.clock.now();
-        let mut delivery = Delivery::new(&info.request.id, state.devices.len());
+        let on_stall =
+            if self.fails_on_stall.load(Relaxed) { OnStall::Fail } else { OnStall::Wait };
+        let mut delivery = Delivery::new(&info.request.id, state.devices.len(), on_stall);
         let mut entries = Vec::with_capacity(state.devices.len());
         for opened in &state.devices {
             let parts = opened.format.shared_fields(info, &state.headers);
@@ -125,6 +142,7 @@ impl Broker {
             entries,
             headers: Arc::clone(&state.headers),
             retried: false,
+            on_stall,
             clock: self.clock.clone(),
             meters: Arc::clone(&self.meters),
         };
@@ -167,6 +185,7 @@ struct OpenTrail {
     /// Whether the audited request was retried, so that `entries` may hold an outdated
     /// authorization decision.
     retried: bool,
+    on_stall: OnStall,
     clock: Clock,
     meters: Arc<Meters>,
 }
@@ -193,7 +212,7 @@ impl Trail {
 
         let began = Instant::now();
         let now = open.clock.now();
-        let mut delivery = Delivery::new(&open.id, open.entries.len());
+        let mut delivery = Delivery::new(&open.id, open.entries.len(), open.on_stall);
         for (opened, parts) in &open.entries {
             let parts = match open.retried {
                 true => &opened.format.shared_fields(info, &open.headers),
@@ -221,7 +240,7 @@ impl Trail {
         let Some(open) = self.open.take() else { return };
 
         let now = open.clock.now();
-        let mut delivery = Delivery::new(&open.id, open.entries.len());
+        let mut delivery = Delivery::new(&open.id, open.entries.len(), open.on_stall);
         for (opened, parts) in &open.entries {
             delivery.write(opened, EntryFormat::forwarded(parts, now)).await;
         }

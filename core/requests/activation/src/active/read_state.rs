@@ -35,8 +35,6 @@ pub struct ReadState {
     pub active: Active,
     /// The audit stanzas with which the state was loaded.
     pub declared_audit: Arc<Vec<DeclaredDevice>>,
-    /// Receives a permit when no audit device has accepted an entry.
-    pub audit_failed: Notify,
     /// Time after which a request with a conflict makes no further attempt.
     catch_up_max: Duration,
     /// `None` after [`close`](Self::close).
@@ -114,7 +112,6 @@ impl ReadState {
         Self {
             active,
             declared_audit,
-            audit_failed: Notify::new(),
             catch_up_max,
             position: watch::Sender::new(Some(position)),
             history: RwLock::new(History { after: position, calls: VecDeque::new(), keys: 0 }),

@@ -4,6 +4,10 @@ use std::time::Duration;
 
 use logical::{Code, Error};
 
+/// The sentence for the operator while no audit device accepts entries. The session continues.
+pub(super) const AUDIT_ADVICE: &str = "this standby forwards reads, because none of its audit \
+    devices works; repair the device that fails or hangs";
+
 /// The reason why a [`Session`](super::session::Session) has ended.
 #[derive(Debug)]
 pub(super) enum Problem {
@@ -17,8 +21,6 @@ pub(super) enum Problem {
     Clock,
     /// Only one of the two nodes declares the audit devices with these names.
     OtherAuditStanzas(String),
-    /// No audit device has accepted an entry.
-    AuditFailed,
     /// This node's copy of a clustered storage lacks commits.
     Lagging,
     /// The cluster is a secondary that serves no secrets, or the storage cannot be shared.
@@ -52,10 +54,6 @@ impl Problem {
                 "this standby forwards reads, because it has other audit stanzas than the active \
                  node; give all nodes the same ones, and send SIGHUP"
             }
-            Self::AuditFailed => {
-                "this standby forwards reads, because none of its audit devices works; repair the \
-                 device that the log of this node names"
-            }
             Self::Lagging => {
                 "this standby forwards reads, because its copy of the storage is behind; if this \
                  lasts, check its disk and its connection to the active node"
@@ -65,12 +63,6 @@ impl Problem {
                  its log, and its connection to the storage"
             }
         })
-    }
-
-    /// Returns how many sessions in a row must end with this problem before it is reported. A failover
-    /// or a restore can cause most problems once.
-    pub(super) const fn repeats_min(&self) -> u32 {
-        if matches!(self, Self::AuditFailed) { 1 } else { 2 }
     }
 
     /// Reports whether the problem is a part of each upgrade.
@@ -90,7 +82,6 @@ impl Problem {
     pub(super) const fn pause(&self) -> Duration {
         match self {
             Self::Outdated | Self::NoAnswer(_) => Duration::from_millis(100),
-            Self::AuditFailed => Duration::from_secs(5),
             _ => Duration::from_secs(1),
         }
     }

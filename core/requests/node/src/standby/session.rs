@@ -6,6 +6,7 @@
 
 use std::{
     convert::Infallible,
+    mem,
     sync::{Arc, Weak},
     time::Duration,
 };
@@ -31,13 +32,15 @@ use tokio::time::{sleep, timeout};
 
 use super::{
     ActiveLink,
-    problem::Problem,
+    problem::{AUDIT_ADVICE, Problem},
     validation::{Answer, Question, SharedSettings},
 };
 use crate::{Node, node::control::NodeControl};
 
 /// Time between two calls while no request waits for one.
 const IDLE_PERIOD: Duration = Duration::from_millis(100);
+/// Time between two checks of the audit devices.
+const AUDIT_PERIOD: Duration = Duration::from_secs(2);
 /// Maximum difference between the clocks of a standby and the active node.
 const CLOCK_SKEW_MAX: SignedDuration = SignedDuration::from_secs(1);
 /// Time for which a new session waits for this node's copy of a clustered storage.
@@ -106,7 +109,7 @@ impl<'a> Session<'a> {
         tokio::select! {
             failed = self.confirm_requests(state, cursor) => failed,
             failed = self.advance(state) => failed,
-            () = state.audit_failed.notified() => Err(Problem::AuditFailed),
+            failed = self.watch_audit(&state.active.audit) => failed,
         }
     }
 
@@ -132,6 +135,7 @@ impl<'a> Session<'a> {
         let active =
             Active::start(barrier, None, lease, &node.facts.settings, &audit, control, clock)
                 .await?;
+        active.audit.fail_on_stall();
         Ok(ReadState::new(active, audit, position, self.catch_up_max))
     }
 
@@ -184,6 +188,28 @@ impl<'a> Session<'a> {
 
             active.namespaces.discard_changes();
             state.advance(commits.number);
+        }
+    }
+
+    /// Reports while no audit device accepts entries, and retries the devices meanwhile.
+    ///
+    /// This does not end the session. Each new session would open a hanging file again, and block
+    /// more requests and another thread.
+    async fn watch_audit(&self, audit: &Broker) -> Result<Infallible, Problem> {
+        loop {
+            let advice = (!audit.accepts_entries()).then_some(AUDIT_ADVICE);
+            let before = mem::replace(&mut *self.node()?.facts.standby_problem.lock(), advice);
+
+            match (before, advice) {
+                (None, Some(advice)) => tracing::warn!("{advice}"),
+                (Some(_), None) => tracing::info!("this standby answers reads again"),
+                _ => {}
+            }
+
+            if advice.is_some() {
+                audit.retry_failed_devices().await;
+            }
+            sleep(AUDIT_PERIOD).await;
         }
     }
 

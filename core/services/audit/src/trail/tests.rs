@@ -208,6 +208,21 @@ async fn a_hanging_device_stops_requests_unless_another_accepts_them() {
 }
 
 #[tokio::test]
+async fn a_broker_that_fails_on_a_stall_never_waits_for_a_hanging_device() {
+    let request = request();
+    let info = info(&request, Permission::Unidentified);
+    for (others, is_logged) in [(&[][..], false), (&[0][..], false), (&[usize::MAX][..], true)] {
+        let broker = broker(others);
+        broker.fail_on_stall();
+        with_device(&broker, Arc::new(HangingDevice));
+
+        let opened = tokio::time::timeout(STALL_TIME, broker.open(&info, None)).await.unwrap();
+        assert_eq!(opened.is_ok(), is_logged);
+        assert_eq!(broker.accepts_entries(), is_logged);
+    }
+}
+
+#[tokio::test]
 async fn reads_in_a_hanging_device_do_not_block_a_new_device() {
     let (broker, request) = (broker(&[]), request());
     let info = info(&request, Permission::Unidentified);

@@ -1,6 +1,12 @@
 //! Tests of the audit entries of a standby.
 
-use std::path::{Path, PathBuf};
+use std::{
+    fs::File,
+    io::Read,
+    path::{Path, PathBuf},
+    process::Command,
+    sync::Arc,
+};
 
 use audit::{DeclaredDevice, DeviceOptions};
 use serde_json::{Value, json};
@@ -76,17 +82,51 @@ async fn a_new_device_misses_no_read_and_a_disabled_one_gets_none() {
     assert_eq!(entries(&file, "kv/a").len(), 2);
 }
 
-#[tokio::test]
-async fn a_standby_without_a_working_device_forwards_everything() {
-    let folder = tempfile::tempdir().unwrap();
-    let file = folder.path().join("active");
-    // No file can be created below another file.
-    let pair = audited(&[file.clone(), file.join("standby")]).await;
-    let state = pair.state();
-    assert_eq!(pair.answer(&read()).await, Err(Forward::Audit));
+/// Waits until the standby reports that its audit devices fail, or that they work.
+async fn until_audit_fails(pair: &Pair, fails: bool) {
     let problem = || pair.standby.node.standby_read_problem().unwrap_or_default();
-    until(|| problem().contains("none of its audit devices works")).await;
-    assert_eq!(state.position(), None);
+    until(|| problem().contains("none of its audit devices works") == fails).await;
+    assert_eq!(pair.standby.node.reads_on_standby(), !fails);
+}
+
+#[tokio::test]
+async fn a_standby_without_a_working_device_forwards_until_the_repair() {
+    let folder = tempfile::tempdir().unwrap();
+    let obstacle = folder.path().join("obstacle");
+    std::fs::write(&obstacle, "").unwrap();
+    // No file can be created below another file.
+    let files = [folder.path().join("active"), obstacle.join("standby")];
+    let pair = audited(&files).await;
+
+    assert_eq!(pair.answer(&read()).await, Err(Forward::Audit));
+    until_audit_fails(&pair, true).await;
+
+    std::fs::remove_file(obstacle).unwrap();
+    until_audit_fails(&pair, false).await;
+    assert_eq!(pair.answer(&read()).await, value("old"));
+    assert_eq!(entries(&files[1], "kv/a").len(), 2);
+}
+
+#[tokio::test]
+async fn a_standby_forwards_while_its_only_audit_file_hangs() {
+    let folder = tempfile::tempdir().unwrap();
+    let files = ["active", "standby"].map(|name| folder.path().join(name));
+    assert!(Command::new("mkfifo").arg(&files[1]).status().unwrap().success());
+    // With both ends open, the pipe accepts entries until it is full.
+    let mut pipe = File::options().read(true).write(true).open(&files[1]).unwrap();
+    let pair = audited(&files).await;
+    let state = pair.state();
+
+    while let Ok(answer) = pair.answer(&read()).await {
+        assert_eq!(Ok(answer), value("old"));
+    }
+    assert_eq!(pair.answer(&read()).await, Err(Forward::Audit));
+    until_audit_fails(&pair, true).await;
+
+    assert!(pipe.read(&mut vec![0; 1 << 20]).unwrap() > 0);
+    until_audit_fails(&pair, false).await;
+    assert_eq!(pair.answer(&read()).await, value("old"));
+    assert!(Arc::ptr_eq(&state, &pair.state()), "a new session would open the file again");
 }
 
 #[tokio::test]
