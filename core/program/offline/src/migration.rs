@@ -2,18 +2,19 @@
 //!
 //! The destination gets a marker before its first entry, and loses it after the copy has been
 //! compared with the source. A server refuses a storage that has the marker. The marker also says
-//! where the next run continues.
+//! where the next run continues. The source is closed before the destination opens, so servers can
+//! never use both.
 //!
-//! Start with [`Migration`]. `open` opens both storages, `source` only reads, and `destination` has
-//! all writes. `transfer` copies and compares, and `imported` does so for the result of an import.
-//! Afterwards, `mark` can block servers from using the source, if it finds the `receipt` of the
-//! copy.
+//! Start with [`Migration`]. `open` opens both storages, `source` only reads, and `destination`
+//! writes the copy. `transfer` copies and compares, and `imported` does so for the result of an
+//! import. `closing` keeps servers from using the source. If a run has kept the source open, `mark`
+//! can close it later, if it finds the `receipt` of the copy.
 
 use std::{fmt::Display, path::PathBuf, sync::Arc, time::Duration};
 
 use config::MigrationConfig;
 use parking_lot::Mutex;
-use plugin_api::{Op, Storage};
+use plugin_api::{Op, Properties, Storage};
 use plugin_host::Catalog;
 use server::{
     ServerOptions,
@@ -21,11 +22,16 @@ use server::{
     lifecycle::block_on,
     logging::Log,
     plugins,
+    providers::properties,
 };
 use tokio::time::Instant;
 
-use self::{destination::Destination, source::Source};
+use self::{
+    destination::Destination,
+    source::{CheckedSource, Source},
+};
 
+mod closing;
 mod destination;
 #[cfg(feature = "import")]
 pub(crate) mod imported;
@@ -63,6 +69,15 @@ pub struct CopyOptions {
     pub start: Option<String>,
     /// Maximum number of concurrent calls of each storage.
     pub parallel: usize,
+    /// Whether servers can still use the source afterwards. The run then only reads it.
+    pub keeps_source: bool,
+}
+
+/// A copy that equals its source, but that no server can use yet.
+struct VerifiedCopy {
+    source: CheckedSource,
+    destination: Destination,
+    entries: u64,
 }
 
 /// Receiver of the progress. It passes each text to a callback, and some of them to the log.
@@ -100,41 +115,125 @@ impl Migration {
         Ok(Self { config, catalog, _log: log })
     }
 
-    /// Copies and verifies all entries, and returns their number. `show` gets the progress.
+    /// Copies and verifies all entries, closes the source, and returns the number of entries. `show`
+    /// gets the progress.
     ///
     /// Blocks the calling thread, and must not be called from an async runtime.
     pub fn run(self, options: &CopyOptions, show: ShowProgress<'_>) -> Result<u64> {
         block_on(async {
             let reporter = Reporter::new(show);
+
+            // A copy that fails must not change the source, so the first access only reads.
             let storage = open::source(&self.catalog, &self.config).await?;
-            let moved = self.copy_from(&storage, options, &reporter).await;
+            let copied = self.copy_from(&storage, options, &reporter).await;
             open::close(storage.as_ref(), "storage_source").await;
-            moved
+            drop(storage);
+
+            let copy = copied?;
+            let storage = Arc::clone(copy.destination.storage());
+            let switched = self.switch_to(copy, options, &reporter).await;
+            open::close(storage.as_ref(), "storage_destination").await;
+            switched
         })
     }
 
-    /// Checks the open source, and copies it. Opens and closes the destination.
+    /// Checks the open source, and copies it. The destination stays open only after a success.
     async fn copy_from(
         &self,
         source: &Arc<dyn Storage>,
         options: &CopyOptions,
         reporter: &Reporter<'_>,
-    ) -> Result<u64> {
+    ) -> Result<VerifiedCopy> {
         let source = Source::new(Arc::clone(source), options.parallel, reporter).await?;
-        let storage = self.open_destination().await?;
-        let destination = Destination::new(storage.clone(), options.parallel);
-
-        let start = options.start.as_deref();
-        let moved = match open::create_cluster(storage.as_ref()).await {
-            Ok(()) => transfer::run(&source, destination, start, reporter).await,
-            Err(error) => Err(error),
-        };
-        if moved.is_ok() {
-            self.write_receipt(&source, storage.as_ref()).await;
+        if source.was_closed {
+            return self.find_interrupted_copy(source, options).await;
         }
 
-        open::close(storage.as_ref(), "storage_destination").await;
-        moved
+        let storage = self.open_destination().await?;
+        let mut destination = Destination::new(storage.clone(), options.parallel);
+
+        let start = options.start.as_deref();
+        let copied = match open::create_cluster(storage.as_ref()).await {
+            Ok(()) => transfer::run(&source, &mut destination, start, reporter).await,
+            Err(error) => Err(error),
+        };
+        if copied.is_err() {
+            open::close(storage.as_ref(), "storage_destination").await;
+        }
+        Ok(VerifiedCopy { entries: copied?, source: source.detach(), destination })
+    }
+
+    /// Takes over the copy of a run that was interrupted after it had closed the source. Refuses a
+    /// closed source in all other cases.
+    async fn find_interrupted_copy(
+        &self,
+        source: Source,
+        options: &CopyOptions,
+    ) -> Result<VerifiedCopy> {
+        const CLOSED: &str = "the source is marked as migrated; to copy its old data again, run the \
+                              command with -unmark-source first";
+        if options.keeps_source || open::is_unused_folder(&self.catalog, &self.config.destination) {
+            return Err(Error::new(CLOSED));
+        }
+
+        let with_cause = |error: Error| Error::new(format!("{CLOSED} ({error})"));
+        let storage = self.open_destination().await.map_err(with_cause)?;
+        let mut destination = Destination::new(storage.clone(), options.parallel);
+
+        let found: Result = async {
+            if !open::is_bootstrapped(storage.as_ref()).await? || !destination.load_marker().await?
+            {
+                return Err(Error::new("the destination has no incomplete copy"));
+            }
+            destination.begin(&source).await
+        }
+        .await;
+        if let Err(error) = found {
+            open::close(storage.as_ref(), "storage_destination").await;
+            return Err(with_cause(error));
+        }
+
+        // `switch_to` compares the storages again, and counts the entries.
+        Ok(VerifiedCopy { source: source.detach(), destination, entries: 0 })
+    }
+
+    /// Closes the source unless the options keep it, and then lets servers use the copy. Returns the
+    /// number of entries.
+    async fn switch_to(
+        &self,
+        copy: VerifiedCopy,
+        options: &CopyOptions,
+        reporter: &Reporter<'_>,
+    ) -> Result<u64> {
+        let VerifiedCopy { source, mut destination, mut entries } = copy;
+
+        if !options.keeps_source {
+            let storage = open::writable_source(&self.catalog, &self.config).await.map_err(|error| {
+                Error::new(format!(
+                    "{error}; closing the source needs write access; run the command again, or add \
+                     -keep-source to leave the source open"
+                ))
+            })?;
+
+            let source = source.attach(Arc::clone(&storage));
+            let properties = self.source_properties();
+            let closed =
+                closing::close_after_copy(&source, properties, &mut destination, reporter).await;
+            open::close(storage.as_ref(), "storage_source").await;
+            entries = closed?.unwrap_or(entries);
+        }
+
+        // The source stays closed after an error, because the destination may have opened.
+        let storage = Arc::clone(destination.storage());
+        let fingerprint = destination.marker.source.clone();
+        destination.finish().await?;
+
+        self.write_receipt(fingerprint, storage.as_ref()).await;
+        Ok(entries)
+    }
+
+    fn source_properties(&self) -> Properties {
+        properties(&self.catalog, &self.config.source)
     }
 
     /// Deletes the incomplete copy in the destination. Returns `false` if there is none; other data

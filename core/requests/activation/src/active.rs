@@ -404,7 +404,10 @@ pub async fn claim(
     previous: Option<&Claim>,
 ) -> Result<Option<Claim>> {
     let claimed = match previous {
-        Some(previous) => barrier.replace_claim(previous).await,
+        Some(previous) => match check_not_migrated(storage).await {
+            Ok(()) => barrier.replace_claim(previous).await,
+            Err(error) => Err(error),
+        },
         None => match find_claim_unless_migrated(barrier, storage).await {
             // If the lock is lost, the claim that was found may belong to a newer active node, and
             // must not be replaced.
@@ -428,6 +431,10 @@ pub async fn claim(
             );
             Ok(None)
         }
+        // Clients wait for this reload, and can retry on a server of the destination.
+        Err(error @ barrier::Error::Migrated) if previous.is_some() => {
+            Err(Error::unavailable(error.to_string(), error))
+        }
         Err(error @ barrier::Error::Migrated) => Err(barrier_error(error)),
         Err(error) => Err(translate(error)),
     }
@@ -439,11 +446,21 @@ async fn find_claim_unless_migrated(
     storage: &dyn Storage,
 ) -> barrier::Result<FoundClaim> {
     // The reads are concurrent, so that the marker adds no round trip to a failover.
-    let (found, marker) =
-        join(barrier.find_claim(ACTIVATION), storage.get(op(), MIGRATION_MARKER)).await;
+    let (found, checked) = join(barrier.find_claim(ACTIVATION), check_not_migrated(storage)).await;
+    checked?;
 
-    if marker?.is_some_and(|marker| marker.value == MIGRATED) {
-        return Err(barrier::Error::Migrated);
+    // A migration stores the marker and then removes the claim, possibly between the two reads.
+    let found = found?;
+    if found.owner().is_none() {
+        check_not_migrated(storage).await?;
     }
-    found
+    Ok(found)
+}
+
+/// Fails if a migration has closed the storage.
+async fn check_not_migrated(storage: &dyn Storage) -> barrier::Result<()> {
+    match storage.get(op(), MIGRATION_MARKER).await? {
+        Some(marker) if marker.value == MIGRATED => Err(barrier::Error::Migrated),
+        _ => Ok(()),
+    }
 }

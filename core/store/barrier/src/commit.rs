@@ -9,8 +9,9 @@
 //! A *check* is a precondition on the version of an entry. The *claim* is the fencing token of the
 //! active node (`claim.rs`).
 
-use std::sync::Weak;
+use std::{sync::Weak, time::Duration};
 
+use backoff::Moment;
 use bytes::Bytes;
 use plugin_api::{Check, Entry, ErrorKind, Version, Write};
 use tokio::sync::MutexGuard;
@@ -25,6 +26,9 @@ use crate::{
 
 /// Position of the claim's check in a batch under a claim. The checks of entries follow it.
 const CLAIM_CHECK: u32 = 0;
+/// Duration of a commit after which a store that does its own checks reads the claim again. A
+/// migration removes the claim, and waits twice as long before it compares its copy.
+const SLOW_COMMIT: Duration = Duration::from_secs(storage::TAKEOVER_WAIT.as_secs() / 2);
 
 /// The checks and writes of one storage commit.
 #[derive(Clone, Default)]
@@ -135,12 +139,33 @@ impl Store {
         // Callers must see a write that the gate has rejected as a failed check of the claim.
         let has_claim = prepared.has_claim;
         let is_gate_shut = || self.gate.as_ref().is_some_and(|gate| !gate.is_open());
-        match Box::pin(self.apply_in_turn(prepared)).await {
+        match Box::pin(self.apply_and_confirm(prepared)).await {
             Err(Error::Storage(error)) if has_claim && !error.maybe_applied && is_gate_shut() => {
                 Err(Error::Storage(deposed()))
             }
             applied => applied,
         }
+    }
+
+    /// Commits on a storage without checks. The process may be paused between the check of its
+    /// claim and the write. So without a write gate, a slow commit needs the claim at its end too.
+    async fn apply_and_confirm(&self, prepared: PreparedBatch) -> Result<Vec<Version>> {
+        let is_exposed = prepared.has_claim && !self.has_gate();
+        let claim = prepared.checks.first().filter(|_| is_exposed).cloned();
+
+        let start = Moment::now();
+        let versions = self.apply_in_turn(prepared).await?;
+
+        if let Some(claim) = claim
+            && start.elapsed() >= SLOW_COMMIT
+            && !self.holds(&claim).await.unwrap_or(false)
+        {
+            let text =
+                "cannot confirm that this server was still active at the end of a slow write";
+            let error = plugin_api::Error::new(ErrorKind::Unavailable, text);
+            return Err(Error::Storage(error.maybe_applied()));
+        }
+        Ok(versions)
     }
 
     /// Passes the values that a commit will replace to a running snapshot.

@@ -36,6 +36,7 @@ async fn main() -> Result<()> {
         print("| program | seconds | entries per second | most memory (MiB) |\n|---|--:|--:|--:|")?;
         for program in programs.into_iter().flatten() {
             let (seconds, memory) = migrate(program, &url).await?;
+            open_source(&url).await?;
             let rate = f64::from(entries) / seconds;
             let program = Path::new(program).file_name().unwrap_or_default().display();
             print(&format!("| {program} | {seconds:.1} | {rate:.0} | {memory:.0} |"))?;
@@ -71,10 +72,21 @@ async fn start_database(folder: &Path) -> Result<(ServerProcess, String)> {
     Err(process.failure("PostgreSQL did not start"))
 }
 
-async fn fill(url: &str, entries: u32, per_folder: u32) -> Result<()> {
+async fn connect(url: &str) -> Result<tokio_postgres::Client> {
     let connected = tokio_postgres::connect(url, tokio_postgres::NoTls).await;
     let (client, connection) = connected.map_err(Error::unexpected)?;
     tokio::spawn(connection);
+    Ok(client)
+}
+
+/// Removes the marker with which Strongroom closes its source, so that the next program can copy it.
+async fn open_source(url: &str) -> Result<()> {
+    let statement = "DELETE FROM entries WHERE path = '/core/' AND key = 'migration-state'";
+    connect(url).await?.batch_execute(statement).await.map_err(Error::unexpected)
+}
+
+async fn fill(url: &str, entries: u32, per_folder: u32) -> Result<()> {
+    let client = connect(url).await?;
     let value = ["a", "b", "c", "d"].map(|part| format!("sha512(('{part}' || n)::bytea)"));
     let rows = format!(
         "INSERT INTO entries SELECT '/logical/', '/logical/' || md5((n / {per_folder})::text) || '/',

@@ -1,5 +1,5 @@
-//! Tests that `operator migrate` moves the stores of crashed servers whole, and leaves them
-//! unchanged. The last writes of both stores are only in their logs.
+//! Tests that `operator migrate` moves the stores of crashed servers whole. `-keep-source` leaves
+//! them unchanged. The last writes of both stores are only in their logs.
 
 use std::{fs, path::Path};
 
@@ -16,7 +16,7 @@ async fn move_unchanged(name: &str, from: &str, to: &str) {
     let fixture = Fixture::new(name);
     let data = fixture.path("data");
     let (before, destination) = (tree(&data), local(to, &fixture.path("copy")));
-    Migration::new(&local(from, &data), &destination).succeeds();
+    Migration::new(&local(from, &data), &destination).keeps_source();
     assert_unchanged(&data, &before);
     check(&fixture, &destination).await;
 }

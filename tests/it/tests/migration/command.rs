@@ -64,9 +64,18 @@ impl Migration {
 
     /// Completes the migration, and returns its log.
     pub(crate) fn succeeds(&self) -> String {
-        let text = self.ends_with(0, &[]);
+        self.copies(&[], "The source is closed")
+    }
+
+    /// Completes a copy that leaves the source open, and returns its log.
+    pub(crate) fn keeps_source(&self) -> String {
+        self.copies(&["-keep-source"], "The source stays open")
+    }
+
+    fn copies(&self, flags: &[&str], advice: &str) -> String {
+        let text = self.ends_with(0, flags);
         assert!(text.contains("Success! All of the keys have been migrated."), "{text}");
-        assert!(text.contains("a server still unseals the source"), "{text}");
+        assert!(text.contains(advice), "{text}");
         assert!(!text.contains("ERROR"), "{text}");
         text
     }

@@ -2,6 +2,7 @@
 
 use serde_json::json;
 use tempfile::TempDir;
+use testkit::objects::{BUCKET, Cloud, Service};
 
 use super::{
     command::{COPIED, Migration, VERIFIED, local},
@@ -43,13 +44,16 @@ async fn folders_that_are_in_use_or_have_data_are_refused() {
         second.start_again().await;
         second.unseal(&keys).await;
         let migration = Migration::new(&source, &empty);
-        migration.succeeds();
+        migration.keeps_source();
         migration.is_refused("a finished copy");
+
+        migration.ends_with(0, &["-mark-source"]);
+        migration.is_refused("marked as migrated");
     }
 }
 
 #[tokio::test]
-async fn no_server_starts_on_a_marked_source() {
+async fn no_server_starts_on_the_source_of_a_migration() {
     for label in ["file", "raft"] {
         let folder = TempDir::new().unwrap();
         let source = local(label, &folder.path().join("a"));
@@ -61,14 +65,17 @@ async fn no_server_starts_on_a_marked_source() {
         assert!(migration.ends_with(2, &["-mark-source"]).contains("the destination is empty"));
         migration.ends_with(1, &["-mark-source", "-reset"]);
         migration.succeeds();
-        let running_copy = TestServer::with_config(&copy).await;
-        running_copy.unseal(&keys).await;
-        migration.ends_with(0, &["-mark-source"]);
-        drop(running_copy);
         server.launch();
         assert_eq!(server.ended().code(), Some(1));
         assert!(server.log().contains("was migrated to another one"), "{}", server.log_tail());
         migration.is_refused("marked as migrated");
+
+        let running_copy = TestServer::with_config(&copy).await;
+        running_copy.unseal(&keys).await;
+        for flag in ["-mark-source", "-unmark-source", "-mark-source"] {
+            migration.ends_with(0, &[flag]);
+        }
+        drop(running_copy);
         let back = Migration::new(&copy, &source);
         assert!(back.ends_with(0, &["-reset"]).contains("has no incomplete copy"));
 
@@ -103,7 +110,6 @@ async fn a_paused_standby_does_not_take_over_a_marked_source() {
     let folder = TempDir::new().unwrap();
     let migration = Migration::new(&source, &local("file", folder.path()));
     migration.succeeds();
-    migration.ends_with(0, &["-mark-source"]);
 
     standby.signal("CONT");
     standby.logged("was migrated to another one").await;
@@ -112,6 +118,35 @@ async fn a_paused_standby_does_not_take_over_a_marked_source() {
     migration.ends_with(0, &["-unmark-source"]);
     standby.active().await;
     assert!(accepts_write().await);
+}
+
+#[tokio::test]
+#[ignore = "slow: tests/run full runs it"]
+async fn a_paused_server_serves_nothing_after_the_migration() {
+    let (etcd, s3) = (Store::start(StoreKind::Etcd).await, Service::start(Cloud::S3));
+    let bucket = format!("storage \"s3\" {{\n{}}}\n", s3.stanza(BUCKET));
+
+    for source in [without_lock(&etcd), bucket] {
+        let (server, root, keys) = TestServer::unsealed(&source).await;
+        root.write("cubbyhole/a", &json!({"k": "old"})).await.unwrap();
+        server.suspend().await;
+
+        let folder = TempDir::new().unwrap();
+        let migration = Migration::new(&source, &local("file", folder.path()));
+        migration.succeeds();
+
+        server.signal("CONT");
+        root.write("cubbyhole/a", &json!({"k": "lost"})).await.unwrap_err();
+        let rejects_reads = async || root.read("cubbyhole/a").await.is_err();
+        testkit::poll::until_or(|| server.log_tail(), rejects_reads).await;
+        drop(server);
+
+        migration.ends_with(0, &["-unmark-source"]);
+        let server = TestServer::with_config(&source).await;
+        server.unseal(&keys).await;
+        let root = server.client(Some(&keys.root_token));
+        assert_eq!(root.read("cubbyhole/a").await.unwrap().unwrap().data().unwrap()["k"], "old");
+    }
 }
 
 #[tokio::test]
@@ -124,7 +159,7 @@ async fn a_source_is_marked_while_its_copy_runs_on_a_shared_storage() {
 
     let migration = Migration::new(&source, &without_lock(&store));
     assert!(migration.ends_with(2, &["-mark-source"]).contains("the destination is empty"));
-    migration.succeeds();
+    migration.keeps_source();
 
     let copy = TestServer::with_config(&without_lock(&store)).await;
     copy.unseal(&keys).await;
@@ -139,7 +174,7 @@ async fn raft_can_use_the_volume_of_the_storage_file() {
     root.write("cubbyhole/a", &json!({"k": "v"})).await.unwrap();
     assert!(server.stop().success());
     let [below, same] = ["new", ""].map(|name| local("raft", &folder.path().join(name)));
-    Migration::new(&source, &below).succeeds();
+    Migration::new(&source, &below).keeps_source();
     assert!(Migration::new(&source, &same).ends_with(1, &[]).contains("overlap"));
     for stanza in [below, source] {
         let server = TestServer::with_listener(&stanza, &cluster_listener()).await;

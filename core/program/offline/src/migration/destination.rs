@@ -55,6 +55,10 @@ impl Destination {
         Self { storage, parallel, marker: Marker::default(), fence }
     }
 
+    pub(super) fn storage(&self) -> &Arc<dyn Storage> {
+        &self.storage
+    }
+
     pub(super) fn capabilities(&self) -> Capabilities {
         self.storage.capabilities()
     }
@@ -134,6 +138,12 @@ impl Destination {
         self.marker = serde_json::from_slice(&stored.value).unwrap_or_default();
         self.fence = Check::VersionIs(MIGRATION_MARKER.to_owned(), stored.version);
         Ok(true)
+    }
+
+    /// Reports whether the storage is known to have the marker that this run has written last.
+    pub(super) async fn has_own_marker(&self) -> bool {
+        let Ok(Some(stored)) = self.storage.get(op(), MIGRATION_MARKER).await else { return false };
+        serde_json::from_slice::<Marker>(&stored.value).is_ok_and(|it| it.run == self.marker.run)
     }
 
     /// Writes the marker, and makes all later writes of this run depend on its new version.
@@ -259,7 +269,7 @@ pub(super) async fn apply(
     for _ in 1..ATTEMPTS_MAX {
         match storage.apply(op(), &checks, &writes).await {
             Err(error) if error.retryable => {
-                tracing::warn!(%error, "cannot write to the destination, retrying");
+                tracing::warn!(%error, "cannot write to the storage, retrying");
                 sleep(RETRY_PAUSE).await;
             }
             // An object storage also limits the length of a key after escaping it.

@@ -1,60 +1,63 @@
-//! Marks the source of a finished migration, so that no server uses its outdated data.
-//!
-//! The marker has the same key as that of an incomplete copy, so older releases reject the source too.
+//! `-mark-source` and `-unmark-source`, which close or open the source and copy nothing.
 
 use std::sync::Arc;
 
-use barrier::{MIGRATED, MIGRATION_MARKER};
-use bytes::Bytes;
-use plugin_api::{Storage, Write};
+use plugin_api::Storage;
 use server::{error::Result, lifecycle::block_on};
 
 use super::{
-    Migration, Reporter, ShowProgress, destination, failed, open,
-    source::{self, Source},
+    Migration, Reporter, ShowProgress, closing, open,
+    source::{CheckedSource, Source},
 };
 
 impl Migration {
-    /// Adds or removes the marker of the source, and copies nothing. Blocks like [`run`](Self::run).
+    /// Closes the source of a verified copy, or opens it again. Blocks like [`run`](Self::run).
     pub fn mark_source(self, is_migrated: bool, show: ShowProgress<'_>) -> Result {
         block_on(async {
+            let reporter = Reporter::new(show);
+
             // A mistake in the stanza must not create a storage, so the first access only reads.
             let storage = open::source(&self.catalog, &self.config).await?;
-            let needed = self.needed_write(&storage, is_migrated, &Reporter::new(show)).await;
+            let checked = self.check_source(&storage, is_migrated, &reporter).await;
             open::close(storage.as_ref(), "storage_source").await;
             drop(storage);
 
-            let Some(write) = needed? else { return Ok(()) };
+            // A closed source is closed again, because an interrupted run or an older release may
+            // have left only the marker.
+            let Some(checked) = checked? else { return Ok(()) };
             let storage = open::writable_source(&self.catalog, &self.config).await?;
-            let written = destination::apply(storage.clone(), Vec::new(), vec![write]).await;
+            let source = checked.attach(Arc::clone(&storage));
+            let properties = self.source_properties();
+
+            let written = if !is_migrated {
+                closing::reopen(&storage, properties).await
+            } else if let Err(error) = closing::close(&source, properties, &reporter).await {
+                Err(closing::undo(&source, properties, error).await)
+            } else {
+                Ok(())
+            };
             open::close(storage.as_ref(), "storage_source").await;
-            written.map(drop).map_err(|error| failed("write to the source", error))
+            written
         })
     }
 
-    /// Returns the write that adds (`is_migrated`) or removes the marker, or `None` if the source
-    /// is in that state already.
+    /// Checks that the source may be closed (`is_migrated`) or opened. Returns `None` if it is to be
+    /// opened, and is open already.
     ///
-    /// Fails if an unmarked source is in use, incomplete or empty. Adding the marker also needs a
-    /// verified copy.
-    async fn needed_write(
+    /// Fails if an open source is in use, incomplete or empty. Closing it also needs a verified copy.
+    async fn check_source(
         &self,
         storage: &Arc<dyn Storage>,
         is_migrated: bool,
         reporter: &Reporter<'_>,
-    ) -> Result<Option<Write>> {
-        let key = MIGRATION_MARKER.to_owned();
-        if source::read(storage.as_ref(), &key).await?.is_some_and(|value| value == MIGRATED) {
-            return Ok((!is_migrated).then_some(Write::Delete(key)));
-        }
-
-        // `Source::new` checks that the source is complete, and that no server uses it.
+    ) -> Result<Option<CheckedSource>> {
         let source = Source::new(Arc::clone(storage), 1, reporter).await?;
-        if !is_migrated {
-            return Ok(None);
+        if !source.was_closed {
+            if !is_migrated {
+                return Ok(None);
+            }
+            self.check_receipt(&source).await?;
         }
-
-        self.check_receipt(&source).await?;
-        Ok(Some(Write::Put(key, Bytes::from_static(MIGRATED))))
+        Ok(Some(source.detach()))
     }
 }

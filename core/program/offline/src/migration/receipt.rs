@@ -25,9 +25,9 @@ const OTHER_DATA: &str =
     "the destination has other data, or a server has used the source since the copy";
 
 impl Migration {
-    /// Records that the destination is a verified copy of `source`. The copy works without this.
-    pub(super) async fn write_receipt(&self, source: &Source, destination: &dyn Storage) {
-        let receipt = source.fingerprint.clone();
+    /// Records that the destination is a verified copy of the source whose fingerprint is `receipt`.
+    /// The copy works without this.
+    pub(super) async fn write_receipt(&self, receipt: String, destination: &dyn Storage) {
         let written = match self.receipt_file() {
             Some(path) => Draft::beside(&path)
                 .and_then(|draft| draft.with_content(receipt.as_bytes())?.commit(&path))
@@ -36,7 +36,7 @@ impl Migration {
         };
 
         if let Err(error) = written {
-            tracing::warn!(%error, "cannot record the copy; run -mark-source before a server starts");
+            tracing::warn!(%error, "cannot record the copy, so -mark-source cannot close an open source");
         }
     }
 
@@ -115,7 +115,7 @@ async fn check_entries(source: &Source, destination: &dyn Storage) -> Result {
 
 fn not_verified(problem: &str) -> Error {
     Error::new(format!(
-        "-mark-source needs a verified copy: {problem}; nothing was changed; first run the \
+        "-mark-source needs a verified copy: {problem}; nothing was changed; run the \
          command without -mark-source, into an empty destination"
     ))
 }

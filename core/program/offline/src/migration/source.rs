@@ -2,7 +2,7 @@
 
 use std::{sync::Arc, time::Duration};
 
-use barrier::{Barrier, Store};
+use barrier::{Barrier, MIGRATION_MARKER, Store};
 use bytes::Bytes;
 use config::HA_LOCK_TTL_MAX;
 use node::{HEARTBEAT_KEY, HEARTBEAT_PERIOD, LOCK_CLUSTER_MARKER, RESTORE_MARKER};
@@ -18,11 +18,19 @@ use super::{KEYRING, Reporter, failed, op};
 
 /// Entry that each activation replaces.
 const CLAIM: &str = barrier::CLAIM_KEY;
-/// Entries that a server changes when it becomes active, runs, or changes its keys.
-const FINGERPRINT_KEYS: [&str; 3] = [CLAIM, HEARTBEAT_KEY, KEYRING];
-/// Entries about the nodes that have used the source. The nodes of the destination write their own.
-const LEFT_OUT: [&str; 4] =
-    [HEARTBEAT_KEY, LEADER, LOCK_CLUSTER_MARKER, "core/cluster/local/nodes"];
+/// Entry in which a closed source keeps its claim. Snapshots and replication skip keys that begin
+/// with `core/check-`.
+pub(super) const SAVED_CLAIM: &str = "core/check-migrated-claim";
+/// Entries about the nodes that have used the source, and those of a closed source. The nodes of the
+/// destination write their own.
+const LEFT_OUT: [&str; 6] = [
+    HEARTBEAT_KEY,
+    LEADER,
+    LOCK_CLUSTER_MARKER,
+    "core/cluster/local/nodes",
+    MIGRATION_MARKER,
+    SAVED_CLAIM,
+];
 /// Entry with the address of the active node. Only nodes with an HA lock write it.
 const LEADER: &str = "core/leader";
 /// Entry that exists while an initialization is incomplete.
@@ -41,9 +49,18 @@ pub(super) type Chunk = Vec<(String, Bytes)>;
 pub(crate) struct Source {
     storage: Arc<dyn Storage>,
     parallel: usize,
-    /// Digest of the [`FINGERPRINT_KEYS`] entries. It identifies the data, as long as only servers
+    /// The [`fingerprint`] at the start of this run. It identifies the data, as long as only servers
     /// write it.
     pub(super) fingerprint: String,
+    /// Whether an earlier run has closed the source.
+    pub(super) was_closed: bool,
+}
+
+/// What [`Source::new`] has found, while the storage is being opened again for writing.
+pub(super) struct CheckedSource {
+    parallel: usize,
+    fingerprint: String,
+    was_closed: bool,
 }
 
 /// The entries of a storage, which a task reads one chunk in advance.
@@ -57,21 +74,44 @@ pub(super) struct Chunks {
 
 impl Source {
     /// Checks that a storage has complete data, and that no server is active on it. This waits if
-    /// the storage has the heartbeat of a server, which may have crashed.
+    /// the storage has the heartbeat of a server, which may have crashed. A closed storage passes.
     pub(super) async fn new(
         storage: Arc<dyn Storage>,
         parallel: usize,
         reporter: &Reporter<'_>,
     ) -> Result<Self> {
-        let fingerprint = fingerprint(storage.as_ref()).await?;
-        let source = Self { storage, parallel, fingerprint };
-        source.check_data().await?;
-        check_no_server_is_active(source.storage.as_ref(), "source", reporter).await?;
+        let source = Self::with_complete_data(storage, parallel).await?;
+        if !source.was_closed {
+            check_no_server_is_active(source.storage.as_ref(), "source", reporter).await?;
+        }
         Ok(source)
     }
 
-    async fn check_data(&self) -> Result {
-        let problem = match Barrier::is_initialized(&Store::new(self.storage.clone())).await {
+    /// Works like [`new`](Self::new), but does not look for a server.
+    pub(super) async fn with_complete_data(
+        storage: Arc<dyn Storage>,
+        parallel: usize,
+    ) -> Result<Self> {
+        let fingerprint = fingerprint(storage.as_ref()).await?;
+        let mut source = Self { storage, parallel, fingerprint, was_closed: false };
+        source.check_data().await?;
+        Ok(source)
+    }
+
+    /// Drops the storage, so that it can be opened again.
+    pub(super) fn detach(self) -> CheckedSource {
+        let Self { parallel, fingerprint, was_closed, .. } = self;
+        CheckedSource { parallel, fingerprint, was_closed }
+    }
+
+    pub(super) fn storage(&self) -> &Arc<dyn Storage> {
+        &self.storage
+    }
+
+    /// Fails unless the data is complete. Notes whether the source is closed.
+    async fn check_data(&mut self) -> Result {
+        let store = Store::new(self.storage.clone());
+        let problem = match Barrier::is_initialized(&store).await {
             Ok(true) if self.get(RESTORE_MARKER).await?.is_some() => {
                 "the restore of a snapshot was interrupted in the source; start a server on it, \
                  which finishes the restore, and stop the server"
@@ -89,8 +129,8 @@ impl Source {
                 "the source is the incomplete copy of another migration; finish that migration first"
             }
             Err(barrier::Error::Migrated) => {
-                "the source is marked as migrated; to copy its old data again, run the command \
-                 with -unmark-source first"
+                self.was_closed = true;
+                return Ok(());
             }
             Err(barrier::Error::UnfinishedImport) => {
                 "the source is an incomplete import; run \"strongroom operator import\" again first"
@@ -118,6 +158,14 @@ impl Source {
         read(self.storage.as_ref(), key).await
     }
 
+    /// Returns the claim, if closing the source has moved it.
+    pub(super) async fn moved_claim(&self) -> Result<Option<Bytes>> {
+        match self.get(CLAIM).await? {
+            Some(_) => Ok(None),
+            None => self.get(SAVED_CLAIM).await,
+        }
+    }
+
     /// Returns the entries of other clusters and programs.
     pub(super) async fn foreign(&self) -> Result<Foreign> {
         Foreign::find(&self.storage).await.map_err(|error| failed("read the source", error))
@@ -127,6 +175,16 @@ impl Source {
     pub(super) fn chunks(&self, after: &str) -> Chunks {
         let scan = EntryScan::after(self.storage.clone(), self.parallel, after);
         Chunks::new(scan, is_left_out, "read the source")
+    }
+}
+
+// === impl CheckedSource ===
+
+impl CheckedSource {
+    /// Returns the source with its storage, which was opened again.
+    pub(super) fn attach(self, storage: Arc<dyn Storage>) -> Source {
+        let Self { parallel, fingerprint, was_closed } = self;
+        Source { storage, parallel, fingerprint, was_closed }
     }
 }
 
@@ -178,10 +236,17 @@ pub(super) async fn read(storage: &dyn Storage, key: &str) -> Result<Option<Byte
     Ok(entry.map(|entry| entry.value))
 }
 
+/// Returns a digest of the entries that a server changes when it becomes active, runs, or changes
+/// its keys. Closing the storage does not change it.
 async fn fingerprint(storage: &dyn Storage) -> Result<String> {
+    let claim = match read(storage, CLAIM).await? {
+        None => read(storage, SAVED_CLAIM).await?,
+        claim => claim,
+    };
+
     let mut digests = Vec::new();
-    for key in FINGERPRINT_KEYS {
-        digests.extend(digest::sha256(&read(storage, key).await?.unwrap_or_default()));
+    for value in [claim, read(storage, HEARTBEAT_KEY).await?, read(storage, KEYRING).await?] {
+        digests.extend(digest::sha256(&value.unwrap_or_default()));
     }
     Ok(hex::encode(digest::sha256(&digests)))
 }
@@ -193,13 +258,19 @@ impl Chunks {
     pub(super) fn new(mut scan: EntryScan, skips: fn(&str) -> bool, action: &'static str) -> Self {
         let (sender, receiver) = mpsc::channel(1);
         tokio::spawn(async move {
-            loop {
+            let last = loop {
                 let chunk = next_chunk(&mut scan, skips).await;
-                let is_last = !chunk.as_ref().is_ok_and(|chunk| !chunk.is_empty());
-                if sender.send(chunk).await.is_err() || is_last {
-                    break;
+                if !chunk.as_ref().is_ok_and(|chunk| !chunk.is_empty()) {
+                    break chunk;
                 }
-            }
+                if sender.send(chunk).await.is_err() {
+                    return;
+                }
+            };
+
+            // After the last chunk, the caller may open the storage again, which needs its file lock.
+            drop(scan);
+            drop(sender.send(last).await);
         });
         Self { receiver, action }
     }

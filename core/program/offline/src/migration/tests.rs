@@ -10,6 +10,7 @@ use barrier::MIGRATION_MARKER;
 use bytes::Bytes;
 use plugin_api::{Capabilities, Check, Entry, ErrorKind, Page, Storage, Version, Write};
 use storage::{EntryScan, Inmem};
+use tokio::sync::oneshot;
 
 use super::*;
 
@@ -17,12 +18,27 @@ use super::*;
 const ENCRYPTED: &str = "\0\0\0\x01\x02value";
 
 /// A storage with other limits, which fails after a number of writes.
-struct Limited {
+pub(super) struct Limited {
     inner: Inmem,
     limits: Capabilities,
     writes_left: AtomicUsize,
     /// Number of further writes that take effect, but time out.
     lost_answers: AtomicUsize,
+    /// What the next write waits for.
+    hold: Mutex<Option<oneshot::Receiver<()>>>,
+}
+
+impl Limited {
+    pub(super) fn allow_writes(&self, count: usize) {
+        self.writes_left.store(count, SeqCst);
+    }
+
+    /// Holds the next write until the result is dropped.
+    pub(super) fn hold_next_write(&self) -> oneshot::Sender<()> {
+        let (release, released) = oneshot::channel();
+        *self.hold.lock() = Some(released);
+        release
+    }
 }
 
 #[async_trait]
@@ -45,6 +61,11 @@ impl Storage for Limited {
         checks: &[Check],
         writes: &[Write],
     ) -> plugin_api::Result<Vec<Version>> {
+        let hold = self.hold.lock().take();
+        if let Some(released) = hold {
+            released.await.unwrap_err();
+        }
+
         self.limits.check_batch(checks, writes)?;
         let left = self.writes_left.load(SeqCst).checked_sub(1);
         let left = left.ok_or_else(|| plugin_api::Error::new(ErrorKind::Full, "it is full"))?;
@@ -57,12 +78,13 @@ impl Storage for Limited {
     }
 }
 
-fn limited(limits: Capabilities, writes: usize) -> Arc<Limited> {
+pub(super) fn limited(limits: Capabilities, writes: usize) -> Arc<Limited> {
     Arc::new(Limited {
         inner: Inmem::new(),
         limits,
         writes_left: writes.into(),
         lost_answers: 0.into(),
+        hold: Mutex::default(),
     })
 }
 
@@ -76,7 +98,7 @@ async fn filled(count: usize) -> Arc<dyn Storage> {
     storage
 }
 
-async fn entries(storage: Arc<dyn Storage>) -> Vec<(String, Bytes)> {
+pub(super) async fn entries(storage: Arc<dyn Storage>) -> Vec<(String, Bytes)> {
     let (mut scan, mut entries) = (EntryScan::new(storage, 4), Vec::new());
     while let Some(entry) = scan.next_entry().await.unwrap() {
         entries.push(entry);
@@ -91,11 +113,13 @@ async fn migrate(
 ) -> Result<u64, String> {
     let reporter = Reporter::new(&|_| ());
     let source = Source::new(from.clone(), 4, &reporter).await.map_err(|it| it.to_string())?;
-    let moved = transfer::run(&source, Destination::new(to, 4), start, &reporter).await;
-    moved.map_err(|error| error.to_string())
+    let mut destination = Destination::new(to, 4);
+    let copied = transfer::run(&source, &mut destination, start, &reporter).await;
+    let entries = copied.map_err(|error| error.to_string())?;
+    destination.finish().await.map(|()| entries).map_err(|error| error.to_string())
 }
 
-async fn is_marked(storage: &dyn Storage) -> bool {
+pub(super) async fn is_marked(storage: &dyn Storage) -> bool {
     storage.get(op(), MIGRATION_MARKER).await.unwrap().is_some()
 }
 

@@ -2,7 +2,7 @@
 
 use std::{cmp::Ordering, time::Duration, vec};
 
-use barrier::MIGRATION_MARKER;
+use barrier::{CLAIM_KEY, MIGRATION_MARKER};
 use bytes::Bytes;
 use plugin_api::{Capabilities, Write};
 use server::error::{Error, Result};
@@ -24,19 +24,18 @@ const NAMED_MAX: u64 = 100;
 /// Number of compared entries between two reports of the progress.
 const REPORT_ENTRIES: u64 = 256;
 
-/// Copies and verifies all entries, and returns their number.
+/// Copies and verifies all entries, and returns their number. The destination keeps its marker.
 pub(super) async fn run(
     source: &Source,
-    mut destination: Destination,
+    destination: &mut Destination,
     start: Option<&str>,
     reporter: &Reporter<'_>,
 ) -> Result<u64> {
     destination.begin(source).await?;
-    copy(source, &mut destination, start, reporter).await?;
-    let entries = verify(source, &mut destination, reporter).await?;
+    copy(source, destination, start, reporter).await?;
+    let entries = verify(source, destination, reporter).await?;
     source.check_unchanged().await?;
     destination.check_keyring(source).await?;
-    destination.finish().await?;
     Ok(entries)
 }
 
@@ -189,12 +188,23 @@ pub(super) async fn verify(
     reporter.step("comparing the copy with the source");
     let mut originals = Entries::new(source.chunks(""));
     let mut copies = Entries::new(destination.chunks());
+    let moved_claim = source.moved_claim().await?;
 
     let mut entries = 0;
     let mut last_equal = String::new();
     let mut checked = Instant::now();
     let difference = loop {
-        match (originals.next().await?, copies.next().await?) {
+        let copy = copies.next().await?;
+        // A closed source has its claim under another key.
+        if let Some((key, value)) = &copy
+            && key == CLAIM_KEY
+            && Some(value) == moved_claim.as_ref()
+        {
+            entries += 1;
+            continue;
+        }
+
+        match (originals.next().await?, copy) {
             (None, None) => return Ok(entries),
             (Some(original), Some(copy)) if original == copy => last_equal = original.0,
             (Some((original, _)), Some((copy, _))) => break Difference::between(original, copy),

@@ -17,6 +17,7 @@ use std::{
     time::Duration,
 };
 
+use backoff::Moment;
 use jiff::Timestamp;
 use logical::{Clock, Result};
 use plugin_api::{Op, Storage};
@@ -90,9 +91,19 @@ impl HeartbeatWriter {
 pub async fn run(active: Arc<Active>, writer: Arc<HeartbeatWriter>) -> Result<StepResult> {
     let storage = &writer.storage;
     let mut previous = None;
+    let mut last_written = Moment::now();
     loop {
+        let start = Moment::now();
         let has_failed = !write(&active, &writer).await;
         active.health.needs_write_test.store(has_failed, Relaxed);
+
+        // After such a silence, a migration may have closed the storage and removed the claim. On
+        // a storage with checks, the search for a rollback reads the claim anyway.
+        let needs_check =
+            last_written.elapsed() > HEARTBEAT_PERIOD * 2 && !storage.capabilities().checks;
+        if !has_failed && (!needs_check || active.keeps_claim().await.is_ok()) {
+            last_written = start;
+        }
 
         // After a failed write, the standbys try to write. A value of a standby that has changed
         // between two failures shows that only this node cannot write.

@@ -5,14 +5,15 @@ use terminal::{Args, Arguments, Command, Failure, Flag, Globals, Outcome, out};
 
 use crate::{commands::server::log_flags, progress::Progress};
 
-const NEXT_STEPS: &str = "Next steps:\n  \
-    1. Replace the storage stanza on every server, including standbys, before any of them starts.\n     \
-    With the old stanza, a server still unseals the source: it serves outdated secrets, accepts\n     \
-    revoked tokens, and rotates the same passwords. To prevent that, run this command again\n     \
-    with -mark-source.\n  \
+const NEXT_STEPS: &str = "The source is closed, so no server can use it. To go back, use -unmark-source.\n\n\
+    Next steps:\n  \
+    1. Replace the storage stanza on every server, including standbys.\n  \
     2. Start the servers, and unseal them as before.\n  \
     3. Once they work, delete the data of the source, or remove the servers' access to it.\n     \
     If the destination is a subdirectory of the source, keep that subdirectory.";
+const SOURCE_KEPT: &str = "The source stays open. Never run servers on both storages: each would accept the tokens\n\
+    that the other has revoked, and both would rotate the same passwords.\n\
+    To switch to the copy, first run this command with -mark-source instead of -keep-source.";
 const MARKED: &str = "Success! The source is marked as migrated, so no server can use it.\n\
     This run has copied nothing. To remove the marker, use -unmark-source.";
 const UNMARKED: &str = "Success! Servers can use the source. Stop those of the destination first.\n\
@@ -21,14 +22,18 @@ const UNMARKED: &str = "Success! Servers can use the source. Stop those of the d
 const FLAGS: &[Flag] = &[
     Flag::text("config", "The file with the storage_source and storage_destination stanzas."),
     Flag::boolean(
+        "keep-source",
+        "Only read the source, and let servers go on using it, as for a backup.",
+    ),
+    Flag::boolean(
         "reset",
         "Delete the incomplete copy in the destination, and copy nothing. Other data is never deleted.",
     ),
     Flag::boolean(
         "mark-source",
-        "After a migration, mark the source so that no server can use it, and copy nothing.",
+        "Close a source that -keep-source has left open, and copy nothing.",
     ),
-    Flag::boolean("unmark-source", "Remove the marker set by -mark-source, and copy nothing."),
+    Flag::boolean("unmark-source", "Let servers use a closed source again, and copy nothing."),
     Flag::text(
         "start",
         "Copy only this key and the keys after it. The destination must already have the others. \
@@ -48,10 +53,11 @@ pub(super) const COMMAND: Command = Command {
     summary: "Migrate data between storage backends",
     usage: "[options]",
     about: "Copies the encrypted data from one storage backend to an empty one, and then compares \
-            both. It needs no keys, and the copy does not change the source. Stop all servers \
-            first, and run the command as the server's user.\n\n\
-            No server can open the destination until the copy is verified. After an interruption, \
-            run the same command again.",
+            both. It needs no keys. Stop all servers first, and run the command as the server's \
+            user.\n\n\
+            Once the copy is verified, the command closes the source, so that no server can use it. \
+            Until then, no server can open the destination. After an interruption, run the same \
+            command again.",
     examples: &[
         ("Copy the data:", "strongroom operator migrate -config=migrate.hcl"),
         ("Delete an incomplete copy:", "strongroom operator migrate -config=migrate.hcl -reset"),
@@ -65,6 +71,7 @@ pub(super) const COMMAND: Command = Command {
 /// What a run of the command does.
 #[derive(Clone, Copy)]
 enum Action {
+    Move,
     Copy,
     Reset,
     MarkSource,
@@ -74,15 +81,18 @@ enum Action {
 impl Action {
     fn of_flags(args: &Args) -> Outcome<Self> {
         let flags = [
+            ("keep-source", Self::Copy),
             ("reset", Self::Reset),
             ("mark-source", Self::MarkSource),
             ("unmark-source", Self::UnmarkSource),
         ];
         let mut given = flags.into_iter().filter(|(flag, _)| args.flags.is(flag));
 
-        let Some((_, action)) = given.next() else { return Ok(Self::Copy) };
+        let Some((_, action)) = given.next() else { return Ok(Self::Move) };
         if given.next().is_some() {
-            return Err(Failure::local("Use only one of -reset, -mark-source and -unmark-source"));
+            return Err(Failure::local(
+                "Use only one of -keep-source, -reset, -mark-source and -unmark-source",
+            ));
         }
         Ok(action)
     }
@@ -114,12 +124,17 @@ fn run(args: &Args) -> Outcome {
                 "Success! The destination has no incomplete copy.".to_owned()
             }
         }),
-        Action::Copy => migration.run(&CopyOptions { start, parallel }, &show).map(|entries| {
-            format!(
-                "Success! All of the keys have been migrated.\nVerified {entries} entries.\n\n\
-                 {NEXT_STEPS}"
-            )
-        }),
+        Action::Move | Action::Copy => {
+            let keeps_source = matches!(action, Action::Copy);
+            let advice = if keeps_source { SOURCE_KEPT } else { NEXT_STEPS };
+
+            migration.run(&CopyOptions { start, parallel, keeps_source }, &show).map(|entries| {
+                format!(
+                    "Success! All of the keys have been migrated.\nVerified {entries} entries.\n\n\
+                     {advice}"
+                )
+            })
+        }
     };
     drop(progress);
 
