@@ -169,6 +169,7 @@ pub(super) fn finish(wizard: &Wizard, record: Record) -> Outcome {
     if plan.clustered_lock().is_some() && node.is_unsealed() {
         wait_for_lock(wizard, plan, &node)?;
     }
+    check_membership(wizard, plan, &node)?;
     record.finish(layout)?;
 
     // The report warns if this node makes a Raft cluster of exactly two.
@@ -177,6 +178,24 @@ pub(super) fn finish(wizard: &Wizard, record: Record) -> Outcome {
     let is_second =
         plan.role == Role::Member && plan.node_storage().is_clustered() && others == Some(1);
     report::node(wizard, plan, &node, is_second)
+}
+
+/// Fails if the node votes in a Raft cluster, but not in the one that has admitted it.
+fn check_membership(wizard: &Wizard, plan: &Plan, node: &LocalNode<'_>) -> Outcome {
+    let layout = &wizard.layout;
+    let Some(enrollment) = layout.enrollment()?.filter(|_| node.is_voter()) else { return Ok(()) };
+
+    match wizard.runtime.block_on(peer::standing(&layout.peer_folder(), &enrollment)).0 {
+        Standing::Member => Ok(()),
+        Standing::Unknown => Err(Failure::remote(
+            "No active node confirms that this node is a member; run the command again later.",
+        )),
+        Standing::Enrolled | Standing::Refused => Err(Failure::Local(format!(
+            "The node belongs to another Raft cluster than the one that has admitted it; stop its \
+             server, move {} away, and run the command again.",
+            layout.storage_folder(plan.node_storage()).display()
+        ))),
+    }
 }
 
 /// Waits until the node has the data of the cluster.

@@ -206,8 +206,8 @@ pub struct JoinRequest {
 pub enum JoinResult {
     /// The cluster has accepted the node, or does so when the unseal keys are entered.
     Joined,
-    /// The node has data, so nothing has changed. It may belong to another cluster.
-    HasData,
+    /// The node was a member of that cluster before, so nothing has changed.
+    AlreadyMember,
     /// The first attempt has failed for this reason, and the node keeps trying.
     Retrying(String),
 }

@@ -212,8 +212,8 @@ pub(crate) fn leader(leader: &Leader, progress: Option<Progress>, answers_reads:
     })
 }
 
-/// Returns the response to a join request. Like Vault, it reports success to scripts that repeat the
-/// request or ask for retries. A warning then says what has happened.
+/// Returns the response to a join request. A warning says if the node was a member before, or keeps
+/// trying.
 pub(crate) fn joined(result: &JoinResult) -> Bytes {
     #[derive(Serialize)]
     struct Body {
@@ -224,14 +224,13 @@ pub(crate) fn joined(result: &JoinResult) -> Bytes {
 
     let warning = match result {
         JoinResult::Joined => None,
-        JoinResult::HasData => Some(
-            "this node already belongs to a cluster, so nothing has changed; to join another \
-             cluster, stop the node, delete the folder of its storage, and start it"
-                .to_owned(),
-        ),
+        JoinResult::AlreadyMember => {
+            Some("this node already belongs to that cluster, so nothing has changed".to_owned())
+        }
         JoinResult::Retrying(why) => {
             Some(format!("this node has not joined yet, and keeps trying: {why}"))
         }
     };
-    line(&Body { joined: true, warnings: warning.map(|warning| [warning]) })
+    let joined = !matches!(result, JoinResult::Retrying(_));
+    line(&Body { joined, warnings: warning.map(|warning| [warning]) })
 }

@@ -21,6 +21,7 @@ mod cluster;
 mod conflicts;
 mod connection;
 mod consequences;
+mod copies;
 mod damage;
 mod data_format;
 pub(crate) mod database;

@@ -21,6 +21,7 @@ pub mod join;
 pub mod known_nodes;
 pub mod leader;
 pub mod lock_cluster;
+pub mod lock_outage;
 pub mod members;
 pub mod metrics;
 pub mod monitor;

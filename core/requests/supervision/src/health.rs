@@ -15,11 +15,10 @@ use activation::metrics::number;
 use metrics::gauge;
 use plugin_api::ErrorKind;
 use sys::{Fault, Finding};
-use tokio::time::Instant;
 
 use crate::{
     cluster::{
-        lock_cluster,
+        lock_cluster, lock_outage,
         sharing::{self, original},
     },
     facts::{Facts, state::State},
@@ -51,13 +50,16 @@ pub fn outages(facts: &Facts) -> Vec<Fault> {
         }
         State::Standby(unsealed) => {
             let follows_old_release = unsealed.sharing.follows_old_release();
+            let lock_cause = lock_outage::cause(facts);
             let checks = facts.checks.lock();
             // A standby forwards its requests, so it shares the outages of the active node.
             match &checks.active_node {
                 _ if checks.lacks_majority => vec![Fault::NO_MAJORITY],
                 _ if checks.cannot_activate() => vec![Fault::NO_ACTIVE_NODE],
                 _ if follows_old_release => vec![Fault::OLD_RELEASE],
-                Some((end, _)) if *end < Instant::now() => vec![Fault::NO_ACTIVE_NODE],
+                _ if checks.lacks_active_node_since().is_some() => {
+                    [Fault::NO_ACTIVE_NODE].into_iter().chain(lock_cause).collect()
+                }
                 Some((_, outages)) => outages.clone(),
                 None => Vec::new(),
             }

@@ -73,8 +73,14 @@ faults! {
         => "run \"strongroom status\" on them";
     STORAGE_COPY = Outage "storage-copy"
         ("this node uses a copy of the storage, and the original cluster is running")
-        => "correct the storage stanza, or give the copy its own HA lock and restart its node once \
-            it is active";
+        => "correct the storage stanza, or give the copy its own HA lock and start it with -hold";
+    LOCK_HELD_BY_STRANGER = Outage "lock-held-by-stranger"
+        ("the HA lock is held by a process that is not active on the storage of this node")
+        => "stop any server that uses this lock with another storage, or read in the logs of the \
+            other nodes why the holder does not become active";
+    LOCK_LEFT_ALONE = Outage "lock-left-alone"
+        ("this node leaves its HA lock alone, because a holder of it was active on another storage")
+        => "correct the storage stanza or give each cluster its own HA lock, and restart this node";
     OLD_RELEASE = Outage "old-release"
         ("the last active node has release 0.5.0 or older, which is too old for this node")
         => "stop the old nodes, and upgrade them";

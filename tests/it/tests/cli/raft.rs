@@ -23,8 +23,8 @@ const COMMANDS: &[Case] = &[
     fails(2, "operator raft remove-peer node-1", &["Code: 400", "operator step-down"]),
     ok("operator raft remove-peer node-9", &["Peer removed successfully!"])
         .err(&["nothing was removed", "raft list-peers"]),
-    ok("operator raft join http://127.0.0.1:1", &["Joined", "true"])
-        .err(&["WARNING!", "this node already belongs to a cluster"]),
+    ok("operator raft join {url}", &["Joined", "true"])
+        .err(&["WARNING!", "this node already belongs to that cluster"]),
     ok("secrets enable kv", &["Success!"]),
     ok("write kv/a n=saved", &["Success!"]),
     ok("operator raft snapshot save {home}/a.snap", &[]),
@@ -74,6 +74,10 @@ async fn operators_manage_members_and_snapshots() {
     let (other, _root, others) =
         TestServer::unsealed_with_listener(STORAGE, &cluster_listener()).await;
     let at_other = Terminal::new(&other.url(), &others.root_token);
+    let joined = at_other.run(&format!("operator raft join {}", server.url()), "");
+    let remedy = String::from_utf8_lossy(&joined.stderr).contains("delete the folder");
+    assert!(!joined.status.success() && remedy, "{joined:?}");
+
     let refused = at_other.run(&format!("operator raft snapshot restore {archive}"), "");
     let reason = String::from_utf8_lossy(&refused.stderr).into_owned();
     assert!(

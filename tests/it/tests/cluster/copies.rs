@@ -21,8 +21,8 @@ use crate::{
 
 const ORIGINAL: &str = "/original/";
 const COPY: &str = "/copy/";
-/// Time in which a node asks the nodes of the original twice.
-const SEARCH: Duration = Duration::from_secs(11);
+/// Time in which a node asks the active node of the original twice.
+const TWO_QUESTIONS: Duration = Duration::from_secs(11);
 
 /// Starts the original with a lock in etcd, and stores a secret.
 async fn start() -> (Store, Cluster) {
@@ -30,7 +30,7 @@ async fn start() -> (Store, Cluster) {
     let stanzas = etcd_data(&etcd, ORIGINAL) + &etcd_lock(&etcd, "/lock/");
     let cluster = Cluster::start_each(|_| stanzas.clone()).await;
 
-    // The test of the connections stores the list of nodes, which a copy uses to find the original.
+    // The test of the connections stores the list of nodes, which the copy then has too.
     cluster.wait_until_serving().await;
     cluster[0].root.read("sys/ha-status/connectivity").await.unwrap();
     cluster.put(0, "original").await;
@@ -67,11 +67,11 @@ async fn assert_is_own_cluster(copy: &Node, original: &Cluster) {
 /// Restarts a copy that has been active, and checks that it is ready from then on.
 async fn assert_restart_makes_ready(copy: &mut Node, original: &Cluster) {
     copy.reports(&["storage-copy"]).await;
-    assert_stays(SEARCH, async || assert!(!copy.is_ready().await)).await;
+    assert_stays(TWO_QUESTIONS, async || assert!(!copy.is_ready().await)).await;
 
     copy.server.restart().await;
     copy.server.unseal(&original.keys).await;
-    assert_stays(SEARCH, async || assert!(copy.is_ready().await)).await;
+    assert_stays(TWO_QUESTIONS, async || assert!(copy.is_ready().await)).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -156,7 +156,7 @@ async fn a_restored_snapshot_is_ready_beside_its_original() {
     restored.unseal(0).await;
 
     assert_is_own_cluster(&restored[0], &original).await;
-    assert_stays(SEARCH, async || assert!(restored[0].is_ready().await)).await;
+    assert_stays(TWO_QUESTIONS, async || assert!(restored[0].is_ready().await)).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

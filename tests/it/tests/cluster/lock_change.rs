@@ -145,6 +145,7 @@ async fn the_lock_changes_to_raft() {
     assert_refused(&cluster[0].root, BOOTSTRAP_STANDBY, second, "bootstrapped the HA lock").await;
 
     cluster[founder].reports(&["other-lock"]).await;
+    assert_refused(&cluster[founder].root, JOIN, json!({}), "another kind of HA lock").await;
     cluster.write_through_each(&mut writes).await;
     assert_eq!(cluster[0].active_since().await, Some(since));
 
@@ -158,6 +159,35 @@ async fn the_lock_changes_to_raft() {
     cluster.all_ready().await;
     cluster.step_down().await;
     cluster.write_through_each(&mut writes).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow: tests/run full runs it"]
+async fn the_founder_of_an_abandoned_raft_lock_joins_only_without_its_directory() {
+    let (etcd, mut cluster) = start("").await;
+    let with_raft = |number| etcd_data(&etcd, "/data/") + &raft_lock(number);
+
+    // Node 1 is down during the failover, so it stores no ID of its Raft cluster.
+    for number in 1..NODES {
+        cluster.restart_with(number, &with_raft(number)).await;
+        let body = json!({"node": cluster[number].link.address()});
+        let founds = async || cluster[0].root.write(BOOTSTRAP_STANDBY, &body).await.is_ok();
+        poll::until_or(|| cluster[0].server.log_tail(), founds).await;
+
+        if number == 1 {
+            cluster.end("TERM", &[1]);
+        }
+    }
+    cluster.restart_with(0, &with_raft(0)).await;
+    assert_eq!(cluster.active_except(1).await, 2);
+
+    cluster.restart(1).await;
+    cluster[1].reports(&["other-lock"]).await;
+    assert_refused(&cluster[1].root, JOIN, json!({}), "delete the directory raft").await;
+
+    cluster.wipe(1).await;
+    cluster.unseal(1).await;
+    cluster.join_lock().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

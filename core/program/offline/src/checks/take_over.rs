@@ -14,7 +14,13 @@ use server::{
 use super::{Finding, address, failure, limit, provider, warning};
 
 /// The conditions of a running server that concern its place in the cluster.
-const CONDITIONS: [Fault; 3] = [Fault::STORAGE_COPY, Fault::CANNOT_TAKE_OVER, Fault::OTHER_LOCK];
+const CONDITIONS: [Fault; 5] = [
+    Fault::STORAGE_COPY,
+    Fault::LOCK_HELD_BY_STRANGER,
+    Fault::LOCK_LEFT_ALONE,
+    Fault::CANNOT_TAKE_OVER,
+    Fault::OTHER_LOCK,
+];
 /// Time limit of the request to the running server.
 const SERVER_TIMEOUT: Duration = Duration::from_secs(10);
 

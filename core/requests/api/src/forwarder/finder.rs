@@ -77,10 +77,13 @@ impl Forwarder {
             }
 
             // A standby without a target skips the long pause, because requests may be waiting. A
-            // standby on a copy of the storage keeps the pause, because it never forwards requests.
+            // standby that has met another storage keeps the pause, because it needs an operator.
             let is_urgent = is_standby(&node)
                 && matches!(*self.target.borrow(), Target::Unknown)
-                && !node.outages().contains(&Fault::STORAGE_COPY);
+                && !node
+                    .outages()
+                    .iter()
+                    .any(|it| [Fault::STORAGE_COPY, Fault::LOCK_LEFT_ALONE].contains(it));
             drop(node);
             if !is_urgent {
                 // A request that cannot be forwarded ends this pause.

@@ -142,7 +142,7 @@ impl Node {
     ) -> bool {
         unsealed.cluster.get_or_init(|| active.cluster.clone());
         *unsealed.roles.lock() = active.roles;
-        unsealed.sharing.note_activation();
+        unsealed.sharing.note_activation(&self.facts);
 
         let workers = self.start_workers(&active);
         let activation = Activation { active, workers, unsealed: Arc::clone(unsealed) };

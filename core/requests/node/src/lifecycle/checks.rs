@@ -9,7 +9,7 @@ use activation::{
     background::{spawn, watch_usage},
 };
 use supervision::{
-    cluster::sharing::original,
+    cluster::{lock_outage, sharing::original},
     facts::state::Unsealed,
     health::{self, issuers, rollback, seals, successor},
     readiness::rounds,
@@ -27,12 +27,12 @@ pub(super) fn start_while_unsealed(node: &Node, unsealed: Arc<Unsealed>) {
     let watches_for_rollback = node.facts.watches_for_rollback();
     let has_ha = node.has_ha();
 
-    let copy_search = original::watch(Arc::downgrade(&node.facts), Arc::clone(&unsealed));
+    let copy_check = original::watch(Arc::downgrade(&node.facts), Arc::clone(&unsealed));
     let may_be_copy = has_ha && node.facts.may_have_rival();
-    // This search finds out whether the storage is a copy of another cluster's. Its end must not
-    // end the other checks.
-    let copy_search = async {
-        copy_search.await;
+    let lock_outages = lock_outage::watch(Arc::downgrade(&node.facts));
+    // The end of this check must not end the other checks.
+    let copy_check = async {
+        copy_check.await;
         pending().await
     };
 
@@ -46,7 +46,8 @@ pub(super) fn start_while_unsealed(node: &Node, unsealed: Arc<Unsealed>) {
             () = proofs => {}
             () = rollbacks, if watches_for_rollback => {}
             () = outages, if has_ha => {}
-            () = copy_search, if may_be_copy => {}
+            () = copy_check, if may_be_copy => {}
+            () = lock_outages, if may_be_copy => {}
         }
         if let Some(node) = node.upgrade() {
             node.facts.protection.end_proofs();

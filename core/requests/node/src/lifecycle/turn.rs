@@ -29,21 +29,23 @@ use crate::Node;
 const LOCK_WAIT: Duration = Duration::from_secs(30);
 
 impl Node {
-    /// Waits for the HA lock for up to [`LOCK_WAIT`]. Fails if the lock may be that of the cluster
-    /// whose storage was copied.
+    /// Waits for the HA lock for up to [`LOCK_WAIT`]. Fails if the lock may be that of a cluster
+    /// on another storage.
     pub(super) async fn acquire_lock(&self, unsealed: &Unsealed) -> Result<Option<HeldLock>> {
         let start = Instant::now();
         let acquired = tokio::select! {
             biased;
-            () = original::until_lock_is_blocked(&self.facts, unsealed) => {
-                return Err(storage_copy_error());
+            obstacle = original::until_lock_is_blocked(&self.facts, unsealed) => {
+                return Err(obstacle_error(obstacle));
             }
             acquired = self.lock.acquire(LOCK_WAIT) => acquired,
         };
 
+        let mut checks = self.facts.checks.lock();
+        checks.lock_refused_at = matches!(acquired, Ok(None)).then(Instant::now);
         match &acquired {
-            Ok(_) => self.facts.checks.lock().lock_failures = None,
-            Err(_) => self.facts.checks.lock().note_lock_failure(start),
+            Ok(_) => checks.lock_failures = None,
+            Err(_) => checks.note_lock_failure(start),
         }
         acquired.map_err(lock_error)
     }
@@ -54,8 +56,8 @@ impl Node {
             return Ok(());
         }
 
-        let remembered = original::remember_nodes(&self.facts, unsealed);
-        let ((), mut rival) = join(remembered, self.rival(unsealed)).await;
+        let remembered = original::remember_active_node(unsealed);
+        let (_, mut rival) = join(remembered, self.rival(unsealed)).await;
 
         let mut has_waited = false;
         while let Some(record) = rival? {
@@ -77,10 +79,7 @@ impl Node {
             }
         }
 
-        if original::blocks_lock(&self.facts, unsealed) {
-            return Err(storage_copy_error());
-        }
-        Ok(())
+        original::lock_obstacle(&self.facts, unsealed).map_or(Ok(()), |it| Err(obstacle_error(it)))
     }
 
     /// Returns the record of the last active node if that node may be a rival. This process is no
@@ -160,6 +159,6 @@ fn storage_cause(error: &Error) -> Option<&plugin_api::Error> {
     })
 }
 
-fn storage_copy_error() -> Error {
-    Error::new(Code::InvalidRequest, Fault::STORAGE_COPY.public)
+fn obstacle_error(obstacle: Fault) -> Error {
+    Error::new(Code::InvalidRequest, obstacle.public)
 }

@@ -49,7 +49,7 @@ impl Node {
             };
 
             // On a copy of a storage, the record may still name the active node of the original.
-            let record = record.filter(|record| !original::is_copied(unsealed, record));
+            let record = record.filter(|record| !original::leads_elsewhere(unsealed, record));
 
             // An active node reports only its own record, and a standby only that of another node.
             // After a step-down, the record still names this node until another one is active.
@@ -76,7 +76,7 @@ impl Node {
             }
 
             let Some(record) = self.leader_record(unsealed).await? else { return Ok(None) };
-            if record.node == self.facts.id || original::is_copied(unsealed, &record) {
+            if record.node == self.facts.id || original::leads_elsewhere(unsealed, &record) {
                 return Ok(None);
             }
 

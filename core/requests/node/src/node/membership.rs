@@ -26,16 +26,16 @@ use crate::{JoinRequest, JoinResult, Node};
 const LEADER_ADDRESS: &str = "leader_api_addr";
 
 impl Node {
-    /// Joins the cluster that a client describes. Does nothing if this node already belongs to a
-    /// cluster, and fails if it was removed from one. The client needs no token, so a cluster of the
-    /// configuration takes precedence.
+    /// Joins the cluster that a client describes. Does nothing if this node is a member of it already.
+    /// Fails if this node belongs to another cluster, or was removed from one. The client needs no
+    /// token, so a cluster of the configuration takes precedence.
     pub fn join<'a>(&'a self, request: &'a JoinRequest) -> BoxFuture<'a, Result<JoinResult>> {
         Box::pin(async move {
             self.facts.clustered()?;
             self.refuse_in_recovery_mode()?;
             match self.facts.lock_storage() {
                 Some(_) => self.join_lock_cluster(request).await,
-                None => self.joining.join(request).await,
+                None => self.joining.join(request, &self.local_connectivity).await,
             }
         })
     }
@@ -52,11 +52,13 @@ impl Node {
         if self.facts.is_removed() {
             return Err(Error::invalid(removed().public));
         }
-        if self.facts.state.load().unsealed().is_none() {
+        let Some(unsealed) = self.facts.state.load().unsealed().cloned() else {
             return Err(Error::invalid("node must be unsealed before joining"));
-        }
+        };
         if !lock_cluster::is_outside(&self.facts) {
-            return lock_cluster::check_id(&self.facts).await.map(|()| JoinResult::Joined);
+            let record = self.leader_record(&unsealed).await?;
+            lock_cluster::membership::confirm(&self.facts, record.as_ref()).await?;
+            return Ok(JoinResult::Joined);
         }
 
         let why = "no node is active yet; retry when one is, or write to sys/storage/raft/bootstrap \
@@ -68,7 +70,7 @@ impl Node {
 
         let mut cluster = request.cluster.clone();
         cluster.insert(LEADER_ADDRESS.to_owned(), active.api_addr.into());
-        self.joining.join(&JoinRequest { cluster, ..*request }).await
+        self.joining.join(&JoinRequest { cluster, ..*request }, &self.local_connectivity).await
     }
 
     /// Creates the cluster of the HA lock for existing data, with this node as its only member.

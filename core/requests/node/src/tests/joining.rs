@@ -309,7 +309,8 @@ async fn the_configured_cluster_takes_precedence() {
     attacker.first_node().await;
     let node = setup.node("b").await;
     let request = JoinRequest { cluster: logical::Data::new(), retry: false, non_voter: false };
-    node.join(&request).await.unwrap();
+    let refused = node.join(&request).await.unwrap_err();
+    assert!(refused.public.contains("does not lead to that cluster"), "{refused}");
     let target = JoinTarget { contact: attacker.contact.clone(), candidate: Candidate::Voter };
     *node.joining.requested.lock() = Some(target);
     node.try_to_join().await.unwrap();

@@ -27,7 +27,7 @@ use tokio::sync::Mutex;
 
 use self::findings::{Tested, Tester};
 use crate::{
-    cluster::{known_nodes, leader, monitor::TakeOver},
+    cluster::{known_nodes, leader, lock_outage, monitor::TakeOver, sharing},
     facts::Facts,
     health,
     readiness::rounds::Rounds,
@@ -43,8 +43,13 @@ pub struct LocalConnectivity {
     pub report: Connectivity,
     /// The node that has said that it is active.
     pub active: Option<ActiveNode>,
+    /// The `api_addr` of each member of a clustered storage that has responded.
+    pub(crate) api_addresses: Vec<String>,
     created: Instant,
 }
+
+/// The last result of [`test_locally`].
+pub type LocalReportCache = Mutex<Option<Arc<LocalConnectivity>>>;
 
 /// Tests all nodes from this active node. With `is_fresh`, the nodes first repeat their probes.
 pub async fn test_connections(
@@ -113,7 +118,7 @@ fn with_api_address(nodes: &[NodeConnection]) -> Vec<KnownNode> {
 /// Tests the nodes that this node can reach without an active node, and without its keys.
 pub async fn test_locally(
     facts: &Facts,
-    cached: &Mutex<Option<Arc<LocalConnectivity>>>,
+    cached: &LocalReportCache,
 ) -> Result<Arc<LocalConnectivity>> {
     let mut last = cached.lock().await;
     if let Some(last) = last.as_ref().filter(|it| it.created.elapsed() < LOCAL_AGE_MAX) {
@@ -132,11 +137,14 @@ pub async fn test_locally(
         cluster_addr: it.node.cluster_address.clone(),
         since: facts.clock.now(),
     });
+    let responding = nodes.iter().filter(|it| it.connection_error.is_none());
+    let api_addresses = responding.map(|it| it.node.api_address.clone()).collect();
     nodes.iter_mut().for_each(hide_details);
 
-    let report =
-        verdict::of_other_node(nodes, TakeOver::of(facts), super::sharing::release_outage(facts));
-    let local = Arc::new(LocalConnectivity { report, active, created: Instant::now() });
+    let outage = sharing::release_outage(facts).or_else(|| lock_outage::cause(facts));
+    let report = verdict::of_other_node(nodes, TakeOver::of(facts), outage);
+    let local =
+        Arc::new(LocalConnectivity { report, active, api_addresses, created: Instant::now() });
     *last = Some(Arc::clone(&local));
     Ok(local)
 }

@@ -11,10 +11,13 @@
 //!
 //! A node joins the cluster of an HA lock when it is unsealed, so it has the data and the keys already.
 //!
+//! A request to join succeeds only if it names the cluster that the node ends up in (`own_cluster`).
+//!
 //! After a failure, the node starts again from the beginning. `admission` contains the side of the
 //! active node, and `proof` the proofs of both sides.
 
 mod failure;
+mod own_cluster;
 
 use std::{
     sync::Arc,
@@ -37,8 +40,9 @@ use serde_json::{Value, json};
 use tokio::{sync::Notify, time::timeout};
 
 pub use self::failure::{JoinFailure, JoinLog};
+use self::own_cluster::Entrance;
 use crate::{
-    cluster::witness,
+    cluster::{connectivity::LocalReportCache, witness},
     facts::{
         Facts, JoinKey,
         state::State,
@@ -77,6 +81,8 @@ pub struct Joining {
     /// Time at which a cluster has accepted this node. The mutex is held during a join attempt, so
     /// that the node does not join two clusters.
     accepted: tokio::sync::Mutex<Option<Instant>>,
+    /// The address of the last attempt that has reached a cluster.
+    entrance: Mutex<Option<Entrance>>,
     /// A cluster that a client has asked this node to join.
     pub requested: Mutex<Option<JoinTarget>>,
     /// Ends the pause before the next attempt to join a cluster.
@@ -90,6 +96,7 @@ impl Joining {
             facts: Arc::clone(facts),
             transition: Arc::clone(transition),
             accepted: tokio::sync::Mutex::default(),
+            entrance: Mutex::default(),
             requested: Mutex::default(),
             wake: Notify::new(),
         }
@@ -148,25 +155,33 @@ impl Joining {
         JoinFailure::combine(&failures).map_or(Ok(None), Err)
     }
 
-    /// Joins the cluster that a client describes, unless a configured cluster accepts this node.
-    pub async fn join(&self, request: &JoinRequest) -> Result<JoinResult> {
+    /// Joins the cluster that a client describes. Fails if this node belongs to another cluster, or
+    /// if another cluster of the configuration accepts it.
+    pub async fn join(
+        &self,
+        request: &JoinRequest,
+        reports: &LocalReportCache,
+    ) -> Result<JoinResult> {
         witness::refuse(&self.facts, witness::NEEDS_CREDENTIAL)?;
         if self.facts.is_removed() {
             // Clients would repeat the request after the status of a sealed node.
             return Err(Error::invalid(removed().public));
         }
-        if self.facts.has_data() && self.facts.lock_storage().is_none() {
-            return Ok(JoinResult::HasData);
-        }
 
         let target = (self.facts.settings.join.requested)(request)?;
+        if self.facts.has_data() && self.facts.lock_storage().is_none() {
+            own_cluster::check(&self.facts, reports, None, &target).await?;
+            return Ok(JoinResult::AlreadyMember);
+        }
         if self.join_configured().await.is_ok() {
             self.wake.notify_one();
+            self.check_cluster(&target, reports).await?;
             return Ok(JoinResult::Joined);
         }
 
         let result = match self.join_cluster(&target).await.map_err(|failure| failure.error) {
-            Ok(_) => JoinResult::Joined,
+            // Another cluster may have accepted this node before.
+            Ok(_) => self.check_cluster(&target, reports).await.map(|()| JoinResult::Joined)?,
             Err(error) if request.retry => JoinResult::Retrying(error.to_string()),
             Err(error) if error.code == REFUSED => {
                 return Err(Error { code: Code::Upstream, ..error });
@@ -177,6 +192,20 @@ impl Joining {
         *self.requested.lock() = Some(target);
         self.wake.notify_one();
         Ok(result)
+    }
+
+    /// Fails unless `target` names the cluster that this node is joining.
+    async fn check_cluster(&self, target: &JoinTarget, reports: &LocalReportCache) -> Result<()> {
+        // Only the node that is active on the storage of this node admits it to a lock cluster.
+        if self.facts.lock_storage().is_some() {
+            return Ok(());
+        }
+
+        let entrance = self.entrance.lock().clone();
+        if entrance.as_ref().is_some_and(|it| Arc::ptr_eq(&it.contact, &target.contact)) {
+            return Ok(());
+        }
+        own_cluster::check(&self.facts, reports, entrance, target).await
     }
 
     /// Enters an unseal key on a node that has no data yet. The last required key lets the node
@@ -234,6 +263,8 @@ impl Joining {
         for address in target.contact.nodes().await? {
             match self.join_through(target, &address).await {
                 Ok(joined) => {
+                    let contact = Arc::clone(&target.contact);
+                    *self.entrance.lock() = Some(Entrance { contact, address });
                     *accepted = (joined == JoinOutcome::Accepted).then(Instant::now);
                     return Ok(joined);
                 }

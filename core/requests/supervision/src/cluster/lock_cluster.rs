@@ -7,6 +7,7 @@
 //! node was active last. An activation with any other lock, or with none, deletes the marker.
 
 pub mod bootstrap;
+pub mod membership;
 pub mod migration;
 pub(crate) mod replacement;
 
@@ -31,6 +32,11 @@ pub const NOT_JOINED: &str = "this node has not joined the Raft cluster of its H
     cannot become active; unless it joins by itself, run \"strongroom operator raft join\" on it, or \
     bootstrap the lock if it has no members yet";
 
+/// What a member of a second lock cluster must do.
+pub(crate) const OTHER_CLUSTER: &str = "the storage has the HA lock of another Raft cluster; stop \
+    this node, delete the directory raft below the path of its ha_storage, start it, and join that \
+    cluster";
+
 /// Reports whether the HA lock has members, and this node has never been one.
 pub fn is_outside(facts: &Facts) -> bool {
     facts.lock_storage().is_some()
@@ -49,16 +55,13 @@ pub(crate) fn lacks_vote(facts: &Facts) -> bool {
 }
 
 /// Fails if the last active node was in another lock cluster, as far as this member's entries show.
-pub async fn check_id(facts: &Facts) -> Result<()> {
+async fn check_id(facts: &Facts) -> Result<()> {
     let Some(lock_storage) = facts.lock_storage() else { return Ok(()) };
 
     let own_id = read_marker(lock_storage).await.ok().flatten();
     let stored = read_marker(facts.storage.as_ref()).await?;
     match own_id.zip(stored) {
-        Some((id, stored)) if id.value != stored.value => Err(Error::invalid(
-            "the storage has the HA lock of another Raft cluster; stop this node, delete the \
-             directory raft below the path of its ha_storage, start it, and join that cluster",
-        )),
+        Some((id, stored)) if id.value != stored.value => Err(Error::invalid(OTHER_CLUSTER)),
         _ => Ok(()),
     }
 }

@@ -8,7 +8,7 @@ use health_checks::{Next, repeat};
 use plugin_api::Member;
 
 use crate::{
-    cluster::{lock_cluster, metrics, sharing::original, witness},
+    cluster::{lock_cluster, lock_outage, metrics, sharing::original, witness},
     facts::Facts,
     health,
 };
@@ -119,6 +119,7 @@ pub fn outage_cause(facts: &Facts) -> Option<String> {
         storage_cause(facts),
         majority_problem(facts),
         super::sharing::release_outage(facts).map(|fault| fault.public.to_owned()),
+        lock_outage::cause(facts).map(|fault| fault.public.to_owned()),
         lock_cluster::is_outside(facts).then(|| lock_cluster::NOT_JOINED.to_owned()),
     ];
     causes.into_iter().flatten().reduce(|first, second| format!("{first}; {second}"))

@@ -5,8 +5,8 @@
 //!
 //! 1. A standby forwards only to a node whose new heartbeat it has found in its own storage (`proof`).
 //! 2. The holder of an HA lock does not take over from a node that is still active (`turn`).
-//! 3. A node on a copy fails its health check, and leaves the HA lock of the original alone
-//!    (`original`).
+//! 3. A node on a copy fails its health check. A node leaves an HA lock alone whose holder is active
+//!    on another storage (`original`).
 //!
 //! A standby that has the lock of the active node adopts the [`LockName`] of that node. So in a correct
 //! cluster, each node asks once after its unseal, and no failover waits for a question.
@@ -32,7 +32,7 @@ use serde::{Deserialize, Serialize};
 use sys::{Fault, Finding};
 use tokio::time::Instant;
 
-use self::original::OriginalSearch;
+use self::original::CopyCheck;
 use crate::{
     cluster::{leader::Record, lock_cluster},
     facts::{Facts, state::Unsealed},
@@ -51,8 +51,7 @@ pub enum LockName {
 /// What an unsealed node has found out about the storage and the HA lock of the other nodes.
 pub struct Sharing {
     known: Mutex<PeerKnowledge>,
-    /// The search for a running cluster from whose storage this one was copied.
-    search: OriginalSearch,
+    copy: CopyCheck,
     unsealed_at: Instant,
     /// Lets one proof run at a time, because each costs the other node a write.
     proving: tokio::sync::Mutex<()>,
@@ -91,7 +90,7 @@ impl Sharing {
         let known = PeerKnowledge { lock_name: crypto::random::uuid(), ..PeerKnowledge::default() };
         Self {
             known: Mutex::new(known),
-            search: OriginalSearch::default(),
+            copy: CopyCheck::default(),
             unsealed_at: Instant::now(),
             proving: tokio::sync::Mutex::default(),
         }
@@ -112,8 +111,12 @@ impl Sharing {
         self.known.lock().record.as_ref().is_some_and(Record::is_of_old_release)
     }
 
-    /// Records that this node has become active.
-    pub fn note_activation(&self) {
+    /// Records that this node has become active. With `-hold`, the operator runs a copy on purpose.
+    pub fn note_activation(&self, facts: &Facts) {
+        if facts.hold_flag.lock().is_some() {
+            self.copy.settle();
+        }
+
         let mut known = self.known.lock();
         known.has_been_active = true;
         // This node replaces the stored record, so the remembered one no longer names the last
@@ -174,5 +177,9 @@ pub(crate) fn lock_condition(facts: &Facts) -> Option<Finding> {
     // The record may be that of a node which has stopped long ago.
     let is_proven = unsealed.sharing.known.lock().proven_node.as_ref() == Some(&record.node);
     let differs = is_proven && match_record(facts, &unsealed, &record) == LockMatch::Other;
-    differs.then(|| Fault::OTHER_LOCK.finding())
+    let lock_beside_raft = facts.lock_storage().and(record.lock.as_ref());
+    differs.then(|| match lock_beside_raft {
+        Some(LockName::Member(_)) => Fault::OTHER_LOCK.because(lock_cluster::OTHER_CLUSTER),
+        Some(LockName::Random(_)) | None => Fault::OTHER_LOCK.finding(),
+    })
 }

@@ -25,6 +25,10 @@ pub struct Checks {
     /// The current series of failed attempts to acquire the HA lock. The range begins at the first
     /// failure. It ends when the next attempt should have failed too, if the series continues.
     pub lock_failures: Option<Range<Instant>>,
+    /// End of the last attempt to acquire the HA lock, if another process has held the lock.
+    pub lock_refused_at: Option<Instant>,
+    /// Whether no node has written heartbeats to the storage while this standby had no active node.
+    pub(crate) lacks_heartbeats: bool,
     /// Whether the last reload of the state has failed, and no storage outage has ended since.
     pub has_failed_reload: bool,
     /// What decides whether this node or another one should replace the active node.
@@ -67,6 +71,11 @@ impl Checks {
     pub fn cannot_activate(&self) -> bool {
         self.failed_activation
             .is_some_and(|last| last.is_repeated && last.ended_at.elapsed() < FAILED_ACTIVATION)
+    }
+
+    /// Returns the time since which a standby should have found an active node, once it has passed.
+    pub(crate) fn lacks_active_node_since(&self) -> Option<Instant> {
+        self.active_node.as_ref().map(|(end, _)| *end).filter(|end| *end < Instant::now())
     }
 
     /// Reports whether this node's calls of the HA lock have been failing for a long time.

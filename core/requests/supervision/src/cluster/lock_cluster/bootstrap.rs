@@ -4,7 +4,7 @@
 //! - A lock cluster that replaces a lost one needs the unseal or recovery keys.
 //! - Beside an active node with another kind of lock, that node asks one of its standbys.
 
-use std::time::Duration;
+use std::{sync::Arc, time::Duration};
 
 use activation::{
     background::presence,
@@ -24,8 +24,9 @@ use super::{is_outside, read_marker};
 use crate::{
     cluster::sharing::{
         caller::NoAnswer,
-        inquiry::{Question, ask},
+        inquiry::{Answer, Question, ask},
         original,
+        proof::{Proof, prove_storage},
     },
     facts::{Facts, state::Unsealed, transition::Transition},
 };
@@ -53,7 +54,10 @@ pub struct KeyProgress {
 
 /// Checks a request without a token. Returns `None` if this node may bootstrap now. This can take
 /// longer than the time between two heartbeats.
-pub async fn authorize(facts: &Facts, key: Option<Secret<Vec<u8>>>) -> Result<Option<KeyProgress>> {
+pub async fn authorize(
+    facts: &Arc<Facts>,
+    key: Option<Secret<Vec<u8>>>,
+) -> Result<Option<KeyProgress>> {
     check_outside(facts)?;
     let unsealed = facts.as_standby().ok_or_else(not_unsealed)?;
 
@@ -69,7 +73,7 @@ pub async fn authorize(facts: &Facts, key: Option<Secret<Vec<u8>>>) -> Result<Op
         if let Some(progress) = enter_key(facts, &unsealed, key).await? {
             return Ok(Some(progress));
         }
-    } else if original::names_own_cluster(facts, &unsealed).await {
+    } else if original::remember_active_node(&unsealed).await {
         // A standby may have created a lock cluster, and may be about to become active.
         check_members_are_lost(facts, &unsealed).await?;
     }
@@ -165,7 +169,7 @@ fn not_unsealed() -> Error {
 }
 
 /// Fails if a known node is active, or still belongs to a lock cluster.
-async fn check_members_are_lost(facts: &Facts, unsealed: &Unsealed) -> Result<()> {
+async fn check_members_are_lost(facts: &Arc<Facts>, unsealed: &Arc<Unsealed>) -> Result<()> {
     // The nodes that a copy names are those of the original.
     if original::is_running(unsealed) {
         return Ok(());
@@ -175,23 +179,43 @@ async fn check_members_are_lost(facts: &Facts, unsealed: &Unsealed) -> Result<()
     let mut addresses: Vec<_> = known.into_iter().map(|node| node.cluster_address).collect();
     addresses.extend(unsealed.sharing.last_record().map(|record| record.cluster_addr));
 
-    let mut checks = Vec::new();
+    let mut questions = Vec::new();
     for address in &addresses {
-        checks.push(check_member_is_lost(facts, address));
+        questions.push(timeout(ANSWER_MAX, ask(facts, address, &Question::State)));
     }
-    join_all(checks).await.into_iter().collect()
+
+    let mut result = Ok(());
+    for (address, answer) in addresses.iter().zip(join_all(questions).await) {
+        let Ok(answer) = answer else { continue };
+
+        if let Ok(active) = &answer
+            && active.is_active()
+            && matches!(
+                prove_storage(facts, unsealed, address, &active.node).await,
+                Proof::OtherStorage
+            )
+        {
+            // The lock cluster that answers serves another storage.
+            if active.is_lock_member {
+                return Ok(());
+            }
+            continue;
+        }
+        result = result.and_then(|()| check_member_is_lost(address, answer));
+    }
+    result
 }
 
 /// Fails if the node at `address` is active or is a member of a lock cluster. A node that
 /// rejects the question counts as a member.
-async fn check_member_is_lost(facts: &Facts, address: &str) -> Result<()> {
-    match timeout(ANSWER_MAX, ask(facts, address, &Question::State)).await {
-        Ok(Err(NoAnswer::Refused(_) | NoAnswer::Silent(_))) | Err(_) => return Ok(()),
-        Ok(Ok(answer)) if !answer.is_lock_member && answer.is_active() => {
+fn check_member_is_lost(address: &str, answer: Result<Answer, NoAnswer>) -> Result<()> {
+    match answer {
+        Err(NoAnswer::Refused(_) | NoAnswer::Silent(_)) => return Ok(()),
+        Ok(answer) if !answer.is_lock_member && answer.is_active() => {
             return Err(Error::invalid(BESIDE_ACTIVE_NODE));
         }
-        Ok(Ok(answer)) if !answer.is_lock_member => return Ok(()),
-        Ok(Ok(_) | Err(NoAnswer::Rejected(_))) => {}
+        Ok(answer) if !answer.is_lock_member => return Ok(()),
+        Ok(_) | Err(NoAnswer::Rejected(_)) => {}
     }
 
     // The request has no token, so only the log gets the address.

@@ -146,7 +146,7 @@ pub async fn answer(facts: &Facts, question: &Question) -> Answer {
         role,
         lock: state.unsealed().map(|unsealed| own_lock(facts, unsealed)),
         is_lock_member: facts.lock_storage().is_some() && !lock_cluster::is_outside(facts),
-        is_copy: state.unsealed().is_some_and(|unsealed| original::was_found(unsealed)),
+        is_copy: state.unsealed().is_some_and(|unsealed| original::is_running(unsealed)),
         heartbeat,
         lock_match,
     }

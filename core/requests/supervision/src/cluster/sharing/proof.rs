@@ -30,7 +30,7 @@ const OTHER_STORAGE_PAUSE: Duration = Duration::from_secs(5);
 const LOCK_TEST_PAUSES: [u64; 6] = [0, 2, 4, 8, 16, 32];
 
 /// What a standby has found out about an active node.
-pub(super) enum Proof {
+pub(crate) enum Proof {
     /// The node is active on the storage of this node, or has no way to show that.
     SameStorage,
     /// The node is active on another storage.
@@ -65,7 +65,11 @@ pub async fn confirm(
         Proof::SameStorage => Ok(()),
         Proof::OtherStorage => {
             sleep(OTHER_STORAGE_PAUSE).await;
-            Err(Fault::STORAGE_COPY.public.to_owned())
+            Err(format!(
+                "{} leads to a node that is active on another storage; check the storage stanza \
+                 and the cluster_addr of both nodes",
+                record.cluster_addr
+            ))
         }
         Proof::Failed(why) => Err(why),
     }
@@ -118,7 +122,7 @@ fn is_trusted(facts: &Facts, unsealed: &Unsealed, record: &Record) -> bool {
 
 /// Finds out whether the node at `address` is active on the storage of this node. Asks nothing if the
 /// result for the process with the ID `process` is known.
-pub(super) async fn prove_storage(
+pub(crate) async fn prove_storage(
     facts: &Arc<Facts>,
     unsealed: &Arc<Unsealed>,
     address: &str,
@@ -129,7 +133,7 @@ pub(super) async fn prove_storage(
     if sharing.known.lock().proven_node.as_deref() == Some(process) {
         return Proof::SameStorage;
     }
-    if original::is_original(unsealed, address, process) {
+    if original::is_original(unsealed, process) {
         return Proof::OtherStorage;
     }
 
@@ -201,9 +205,7 @@ fn note_same_storage(
     answer: Answer,
 ) -> Proof {
     unsealed.sharing.known.lock().proven_node = Some(answer.node);
-    if !answer.is_copy {
-        original::end_search(unsealed);
-    }
+    unsealed.sharing.copy.settle();
 
     start_lock_test(facts, unsealed, address, answer.lock);
     Proof::SameStorage
@@ -245,7 +247,12 @@ fn start_lock_test(
                 return;
             };
 
-            match (compare_locks(&facts, &unsealed, &address, &lock).await, &lock) {
+            let found = compare_locks(&facts, &unsealed, &address, &lock).await;
+            if found == LockMatch::Same {
+                unsealed.sharing.copy.note_own_lock();
+            }
+
+            match (found, &lock) {
                 (LockMatch::Unknown, LockName::Random(_)) => continue,
                 (LockMatch::Same, LockName::Random(name)) if facts.as_standby().is_some() => {
                     unsealed.sharing.known.lock().lock_name.clone_from(name);
