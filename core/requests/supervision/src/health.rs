@@ -11,7 +11,7 @@ pub mod rollback;
 pub mod seals;
 pub mod successor;
 
-use activation::metrics::number;
+use activation::{Active, hold::Restored, metrics::number};
 use metrics::gauge;
 use plugin_api::ErrorKind;
 use sys::{Fault, Finding};
@@ -32,6 +32,14 @@ const STORAGE_FAILURES_MIN: u32 = 3;
 /// Text of a storage condition for clients without a token, who must not see the storage's error.
 pub(crate) const STORAGE_FAILS: &str =
     "the storage is full or fails; the node's log names the cause";
+
+/// The hold that no operator has asked for. Vault's CLI prints no warning after the restore, so
+/// clients without a token see this hold too.
+const UNDECLARED_COPY: Fault = Fault {
+    public: "this cluster was restored from another cluster's snapshot, and changes no other \
+             systems; if the original is gone, run \"strongroom operator hold release\"",
+    ..Fault::HOLD
+};
 
 /// Returns the reasons why this node refuses nearly all clients, although it is unsealed.
 pub fn outages(facts: &Facts) -> Vec<Fault> {
@@ -98,6 +106,9 @@ pub fn public_faults(facts: &Facts) -> Vec<Fault> {
         faults.extend(observed.into_iter().filter(|it| facts.observed.has(*it)));
     }
 
+    if facts.state.load().active().is_some_and(|active| is_undeclared_copy(active)) {
+        faults.push(UNDECLARED_COPY);
+    }
     if cannot_take_over(facts) {
         faults.push(Fault::CANNOT_TAKE_OVER);
     }
@@ -105,6 +116,10 @@ pub fn public_faults(facts: &Facts) -> Vec<Fault> {
         faults.push(Fault::OTHER_LOCK);
     }
     faults
+}
+
+fn is_undeclared_copy(active: &Active) -> bool {
+    active.hold().reasons().restored == Some(Restored::Undeclared)
 }
 
 /// Reports whether this standby cannot get its HA lock. It still forwards requests, but a rollout

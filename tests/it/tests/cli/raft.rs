@@ -84,7 +84,7 @@ async fn operators_manage_members_and_snapshots() {
         !refused.status.success() && reason.contains("different set of unseal keys"),
         "{reason}"
     );
-    at_other.output(&format!("operator raft snapshot restore -force {archive}"));
+    at_other.output(&format!("operator raft snapshot restore -force -as-original {archive}"));
     other.unseal(&keys).await;
     let restored = Terminal::new(&other.url(), &keys.root_token);
     assert_eq!(restored.output("read -field=n kv/a").trim(), "saved");
