@@ -39,6 +39,9 @@ NO_FAULTS = {
     "s3": None,
     # Whether the double is named MinIO, and closes the connection after status 412 without a header that says so.
     "minio": False,
+    # The listing of versions for any prefix, as [element, name, ID, whether it is current]. With it, each write gets a
+    # version ID. The deletion of a version removes it from here, and creates the object `deleted/NAME/ID` in `control`.
+    "versions": None,
     # Whether each second change of an object is throttled.
     "throttle": False,
     # An answer to all requests with a method: {"method", "status", "code", "headers"}, optionally with "name".
@@ -138,6 +141,18 @@ def listing(objects, query):
     return 200, {}, xml("ListBucketResult", content)
 
 
+def versions(method, name, query):
+    if method == "DELETE":
+        buckets["control"][f"deleted/{name}/{query['versionId']}"] = Object(b"")
+        change_faults(versions=[it for it in faults()["versions"] if it[1:3] != [name, query["versionId"]]])
+        return 204, {}, b""
+    content = ""
+    for kind, key, version, is_latest in faults()["versions"]:
+        fields = element("Key", key) + element("VersionId", version) + element("IsLatest", str(is_latest).lower())
+        content += f"<{kind}>{fields}</{kind}>"
+    return 200, {}, xml("ListVersionsResult", content)
+
+
 def multipart(method, objects, name, query, body):
     if "uploads" in query:
         upload = str(next(generations))
@@ -171,7 +186,8 @@ def put(objects, name, expected, body):
         raise Refusal(412, "PreconditionFailed")
     objects[name] = Object(body)
     changed.notify_all()
-    return 200, objects[name].headers(), b""
+    version = {"x-amz-version-id": objects[name].generation} if faults()["versions"] else {}
+    return 200, objects[name].headers() | version, b""
 
 
 def check_s3_write(found, headers, body):
@@ -200,6 +216,8 @@ def answer(method, target, headers, body):
     if bucket not in buckets:
         raise Refusal(404, "NoSuchBucket")
     objects = buckets[bucket]
+    if "versions" in query or "versionId" in query:
+        return versions(method, name, query)
     if not name:
         return listing(objects, query)
     if name == "k" and method in ("PUT", "DELETE") and faults()["fail"]:

@@ -5,6 +5,7 @@ use std::{
     time::Duration,
 };
 
+use async_trait::async_trait;
 use object_store::{ObjectStore, ObjectStoreExt, list::PaginatedListStore, path::Path};
 use outbound::{Pause, Resolver};
 use plugin_api::{EnvironmentLookup, Error, ErrorKind, Op, Result, Settings};
@@ -37,9 +38,22 @@ pub struct Bucket {
     /// Whether the ETag in a condition must have no quotes, as for Ceph. `storage/conditions.rs`
     /// finds this out.
     pub(crate) needs_bare_etags: Arc<AtomicBool>,
+    /// The client for old versions, if the service has the API of S3 and is not Amazon's.
+    pub(crate) versions: Option<Arc<dyn Versions>>,
     /// The client for deletions, if the service is Azure.
     #[cfg(feature = "azure")]
     pub(crate) container: Option<Arc<service::azure::Container>>,
+}
+
+/// Access to the old versions of objects, in a bucket with versioning.
+#[async_trait]
+pub(crate) trait Versions: Send + Sync {
+    /// Returns the IDs of an object's versions and delete markers that are not current. Reads only
+    /// one page of the listing.
+    async fn list_old(&self, path: &Path) -> object_store::Result<Vec<String>>;
+
+    /// Deletes the version of an object with this ID for good.
+    async fn delete(&self, path: &Path, id: &str) -> object_store::Result<()>;
 }
 
 impl Bucket {
@@ -96,6 +110,7 @@ impl Bucket {
             pause: context.pause.clone(),
             keeps_empty_folders: false,
             needs_bare_etags: Arc::default(),
+            versions: None,
             #[cfg(feature = "azure")]
             container: None,
         }

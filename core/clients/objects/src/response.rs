@@ -35,7 +35,8 @@ pub(crate) enum Expected {
 impl Expected {
     pub(crate) fn of(request: &HttpRequest) -> Self {
         let mut query = request.uri().query().unwrap_or_default().split('&');
-        let is_listing = query.any(|pair| matches!(pair, "list-type=2" | "comp=list"));
+        let is_listing =
+            query.any(|pair| matches!(pair, "list-type=2" | "comp=list" | "versions="));
 
         match *request.method() {
             Method::PUT => Self::Tag,

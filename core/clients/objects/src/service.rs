@@ -6,6 +6,8 @@ pub(crate) mod azure;
 pub(crate) mod gcs;
 #[cfg(feature = "s3")]
 pub(crate) mod s3;
+#[cfg(feature = "s3")]
+mod s3_versions;
 mod tokens;
 
 use std::{path::Path, sync::Arc, time::Duration};

@@ -6,6 +6,7 @@
 //! of a write.
 
 mod conditions;
+mod history;
 mod lease;
 mod list;
 mod names;
@@ -32,6 +33,7 @@ use tokio::{
 
 pub(crate) use self::lease::{Holder, TTL_MAX, Tenancy};
 use self::{
+    history::History,
     lease::Lease,
     names::{Layout, Names},
     remote::Remote,
@@ -76,6 +78,7 @@ pub(crate) struct ObjectStorage {
     urgent: Remote,
     names: Names,
     capabilities: Capabilities,
+    history: Arc<History>,
     lease: Arc<Lease>,
     /// The task that renews the lease.
     renewal: AbortHandle,
@@ -123,7 +126,9 @@ impl ObjectStorage {
         };
         let names = Names::new(&root, layout);
 
-        let lease = Arc::new(Lease::observe(remote.unlimited(), &names, holder, tenancy).await?);
+        let history = Arc::new(History::new(&remote));
+        let lease = Lease::observe(remote.unlimited(), &names, history.clone(), holder, tenancy);
+        let lease = Arc::new(lease.await?);
         if check == ServiceCheck::AtOpen {
             let may_be_foreign = has_plain_data && layout != Layout::Marked;
             lease.check_service(Op::within(OPEN_TIMEOUT), may_be_foreign).await?;
@@ -140,6 +145,7 @@ impl ObjectStorage {
             urgent: remote.unlimited(),
             remote,
             names,
+            history,
             lease,
         })
     }
@@ -157,6 +163,17 @@ impl ObjectStorage {
         };
     }
 
+    /// Records a successful put of a key, and returns the version of its value.
+    fn note_put(&self, key: &str, path: &Path, value: &Bytes, tag: UpdateVersion) -> Version {
+        if history::is_rewritten(key) {
+            self.history.note_write(path, &tag);
+        }
+
+        let version = Version::of_value(value);
+        self.remember(path, Some(Seen { tag, version: Some(version) }));
+        version
+    }
+
     /// Returns the client for a key. The HA lock and the write gate bypass the limit of concurrent
     /// requests.
     fn remote_for(&self, key: &str) -> &Remote {
@@ -166,14 +183,12 @@ impl ObjectStorage {
     /// Writes an object whatever its value is. Each request still has the last known tag as its
     /// condition, and is repeated with the new tag after a conflict. So a request that the network
     /// has delayed cannot replace a newer value, even on a single server, which has no write gate.
-    async fn put_object(&self, op: Op, path: &Path, value: &Bytes) -> Result<Version> {
+    async fn put_object(&self, op: Op, key: &str, path: &Path, value: &Bytes) -> Result<Version> {
         let mut expected = self.seen.lock().get(path).map(|seen| seen.tag.clone());
 
         for attempt in 0..ATTEMPTS_MAX {
             if let Some(tag) = self.remote.put(op, path, value.clone(), expected).await? {
-                let version = Version::of_value(value);
-                self.remember(path, Some(Seen { tag, version: Some(version) }));
-                return Ok(version);
+                return Ok(self.note_put(key, path, value, tag));
             }
 
             pause_after_conflict(op, attempt).await;
@@ -199,7 +214,6 @@ impl ObjectStorage {
         value: &Bytes,
     ) -> Result<Version> {
         let remote = self.remote_for(check.key());
-        let version = Version::of_value(value);
 
         // With the tag as its condition, a write fails if the object has changed since it was seen.
         let written = match check {
@@ -211,8 +225,7 @@ impl ObjectStorage {
 
         // 0 is the index of the failed check. There is only one.
         let tag = written.ok_or_else(|| Error::check_failed(0))?;
-        self.remember(path, Some(Seen { tag, version: Some(version) }));
-        Ok(version)
+        Ok(self.note_put(check.key(), path, value, tag))
     }
 
     /// Replaces the value with the version `expected`. Returns `None` if the object has another one.
@@ -318,7 +331,7 @@ impl ObjectStorage {
     ) -> Result<Version> {
         match (write, check) {
             (Write::Put(_, value), Some(check)) => self.swap_object(op, path, check, value).await,
-            (Write::Put(_, value), None) => self.put_object(op, path, value).await,
+            (Write::Put(key, value), None) => self.put_object(op, key, path, value).await,
             (Write::Delete(_), _) => {
                 self.remember(path, None);
                 self.remote.delete(op, path).await.map(|()| Version::NONE)
@@ -428,6 +441,8 @@ impl Storage for ObjectStorage {
         {
             tracing::warn!(%error, "cannot release the bucket; the next start waits for lease_ttl");
         }
+
+        self.history.stop();
         Ok(())
     }
 }

@@ -12,7 +12,8 @@ use plugin_api::{Error, Result, Settings, settings::invalid};
 use reqwest::Url;
 
 use super::{
-    Context, base, checked_name, header_value, login_error, no_retries, parse_endpoint, take_name,
+    Context, base, checked_name, header_value, login_error, no_retries, parse_endpoint,
+    s3_versions::S3Versions, take_name,
 };
 use crate::Bucket;
 
@@ -43,9 +44,11 @@ pub(crate) async fn open(settings: &mut Settings, context: &Context) -> Result<B
     let http = context.login_client(&network)?;
     let credentials =
         aws::storage_credentials(settings, &context.environment, &region, http).await?;
+    let provider = Arc::new(Credentials(credentials.clone()));
+    let transport = context.transport(network, move || credentials.note_rejection())?;
     let store = builder
-        .with_credentials(Arc::new(Credentials(credentials.clone())))
-        .with_http_connector(context.transport(network, move || credentials.note_rejection())?)
+        .with_credentials(provider.clone())
+        .with_http_connector(transport.clone())
         .build()
         .map_err(|error| Error::config(error.to_string()))?;
 
@@ -54,6 +57,13 @@ pub(crate) async fn open(settings: &mut Settings, context: &Context) -> Result<B
     let is_amazon = aws::domains().any(|domain| host.ends_with(&format!(".{domain}")));
     // Other services with this API may list a folder after its last object is deleted.
     bucket.keeps_empty_folders = !is_amazon;
+
+    // Amazon leaves old versions to lifecycle rules, and their deletion needs more permissions.
+    if !is_amazon {
+        let url = base(&url).to_owned();
+        let versions = S3Versions { url, region, credentials: provider, transport };
+        bucket.versions = Some(Arc::new(versions));
+    }
     Ok(bucket)
 }
 

@@ -40,6 +40,7 @@ use self::{
 };
 use super::{
     OPEN_TIMEOUT, conditions,
+    history::History,
     names::Names,
     pause_after_conflict,
     remote::{Object, Remote},
@@ -98,6 +99,7 @@ pub(super) struct Lease {
     root: String,
     /// Temporary object for the check of conditional writes.
     probe: Path,
+    history: Arc<History>,
     holder: Arc<Holder>,
     tenancy: Tenancy,
     ttl: Duration,
@@ -123,6 +125,7 @@ impl Lease {
     pub(super) async fn observe(
         remote: Remote,
         names: &Names,
+        history: Arc<History>,
         holder: Arc<Holder>,
         tenancy: Tenancy,
     ) -> Result<Self> {
@@ -135,6 +138,7 @@ impl Lease {
             is_service_checked: AtomicBool::new(false),
             is_writer: AtomicBool::new(false),
             remote,
+            history,
             holder,
             tenancy,
             ttl: tenancy.ttl(),
@@ -380,6 +384,7 @@ impl Lease {
         for attempt in 0..ATTEMPTS_MAX {
             let expected = seen.as_ref().map(|seen| seen.tag.clone());
             if let Some(tag) = self.remote.put(op, &self.path, content.clone(), expected).await? {
+                self.history.note_write(&self.path, &tag);
                 *seen = Some(Seen { content, tag });
                 return Ok(());
             }

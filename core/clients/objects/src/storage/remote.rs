@@ -54,7 +54,12 @@ impl Remote {
 
     /// Returns a client of the same bucket without a limit of concurrent requests.
     pub(super) fn unlimited(&self) -> Self {
-        Self::new(self.bucket.clone(), Semaphore::MAX_PERMITS)
+        self.limited_to(Semaphore::MAX_PERMITS)
+    }
+
+    /// Returns a client of the same bucket with its own limit of concurrent requests.
+    pub(super) fn limited_to(&self, parallel: usize) -> Self {
+        Self::new(self.bucket.clone(), parallel)
     }
 
     pub(super) fn url(&self) -> &str {
@@ -143,6 +148,23 @@ impl Remote {
 
     pub(super) async fn delete(&self, op: Op, path: &Path) -> Result<()> {
         self.run(op, Action::Delete, path.as_ref(), self.bucket.delete(path)).await
+    }
+
+    /// Reports whether this client can delete old versions of objects.
+    pub(super) fn deletes_versions(&self) -> bool {
+        self.bucket.versions.is_some()
+    }
+
+    /// Returns the IDs of an object's versions that are not current, up to one page of a listing.
+    pub(super) async fn old_versions(&self, op: Op, path: &Path) -> Result<Vec<String>> {
+        let Some(versions) = &self.bucket.versions else { return Ok(Vec::new()) };
+        self.run(op, Action::List, path.as_ref(), versions.list_old(path)).await
+    }
+
+    /// Deletes a version that [`old_versions`](Self::old_versions) has returned.
+    pub(super) async fn delete_version(&self, op: Op, path: &Path, id: &str) -> Result<()> {
+        let Some(versions) = &self.bucket.versions else { return Ok(()) };
+        self.run(op, Action::Delete, path.as_ref(), versions.delete(path, id)).await
     }
 
     /// Returns one page of a listing. Retries a later page after a temporary failure, because the

@@ -7,6 +7,8 @@ mod connections;
 #[cfg(test)]
 mod errors;
 #[cfg(test)]
+mod history;
+#[cfg(test)]
 mod late_writes;
 #[cfg(test)]
 mod layout;
