@@ -19,8 +19,10 @@ use tokio::{task::JoinHandle, time::sleep};
 
 use super::{is_lock_entry, remote::Remote};
 
-/// Key of the active node's heartbeat (`storage/src/ownership.rs`).
-const HEARTBEAT_KEY: &str = "core/in-use";
+/// Keys of the active node's heartbeat (`storage/src/ownership.rs`), and of a secondary's position,
+/// which each change set rewrites (`replication/src/state.rs`).
+const PROGRESS_KEYS: [&str; 3] =
+    ["core/in-use", "core/replication/dr/data/state", "core/replication/performance/data/state"];
 /// Folder of the journal, whose records have names that end in the number of their slot
 /// (`barrier/src/journal/names.rs`).
 const JOURNAL: &str = "core/journal/";
@@ -59,7 +61,7 @@ struct Cleaner {
 pub(super) fn is_rewritten(key: &str) -> bool {
     let slot = key.strip_prefix(JOURNAL).and_then(|name| name.split_once('_'));
     let is_slot = slot.is_some_and(|(_, number)| number.parse::<u8>().is_ok());
-    is_slot || is_lock_entry(key) || key == HEARTBEAT_KEY
+    is_slot || is_lock_entry(key) || PROGRESS_KEYS.contains(&key)
 }
 
 impl History {
