@@ -17,7 +17,13 @@ where
 
     match error {
         SdkError::ServiceError(refusal) => {
-            service_error(action, refusal.err().meta(), refusal.raw().status().as_u16())
+            let (status, body) = (refusal.raw().status().as_u16(), refusal.raw().body().bytes());
+            // The SDK also takes the code from places that API gateways use for their own errors.
+            if !String::from_utf8_lossy(body.unwrap_or_default()).contains(r#""__type""#) {
+                let error = outbound::foreign_response("AWS KMS", status);
+                return Error { message: format!("cannot {action}: {error}"), ..error };
+            }
+            service_error(action, refusal.err().meta(), status)
         }
         SdkError::TimeoutError(_) => timed_out(),
         SdkError::DispatchFailure(failure) if failure.is_timeout() => timed_out(),

@@ -196,6 +196,7 @@ fn check_blob(blob: &Blob) -> Result<()> {
     Ok(())
 }
 
+/// Returns the error for a success that lacks a field which KMS always sends.
 fn incomplete_response() -> Error {
-    Error::new(ErrorKind::Internal, "the response of AWS KMS is incomplete")
+    outbound::foreign_response("AWS KMS", 200)
 }

@@ -8,14 +8,14 @@ use azure_core::base64;
 use outbound::Pause;
 use p12_keystore::{KeyStore, Pkcs12ImportPolicy::Strict};
 use plugin_api::{Error, ErrorKind, Op, Result, Secret, settings::invalid};
-use reqwest::{Client, Response, StatusCode, Url};
+use reqwest::{Client, Response, StatusCode, Url, header::WWW_AUTHENTICATE};
 use serde_json::Value;
 use tls::Identity;
 
 use crate::{
     config::{API_VERSION, Config, with_login_variables},
     credential::{credential, scope},
-    error::{convert, note_pause},
+    error::{convert, is_azure_error, note_pause},
     http::HttpClients,
 };
 
@@ -111,7 +111,10 @@ async fn get(config: &Config, url: &Url, pause: &Pause) -> Result<Secret<String>
     // The first request has no access token. Its rejection names the scope for the token.
     let failed = |error: reqwest::Error| outbound::connection_error(url.as_str(), &error);
     let mut response = client.get(target.clone()).send().await.map_err(failed)?;
-    if response.status() == StatusCode::UNAUTHORIZED {
+    let challenge = response.headers().get(WWW_AUTHENTICATE).map(|it| it.as_bytes());
+    if response.status() == StatusCode::UNAUTHORIZED
+        && challenge.is_some_and(|it| it.starts_with(b"Bearer"))
+    {
         let scope =
             scope(config, url.as_str(), response.headers()).ok_or_else(|| not_a_vault(url))?;
         let token = credential.get_token(&[scope.as_str()], None).await.map_err(|error| {
@@ -156,6 +159,10 @@ fn client(config: &Config) -> Result<Client> {
 
 /// Returns the error for a response without a secret.
 fn refusal(url: &Url, status: StatusCode, json: &Value) -> Error {
+    if !is_azure_error(json) {
+        return outbound::foreign_response(url.as_str(), status.as_u16());
+    }
+
     let (kind, remedy) = match status.as_u16() {
         401 => (ErrorKind::Unauthenticated, "check that the identity is of the vault's tenant"),
         403 => (

@@ -6,6 +6,7 @@ use azure_core::{
 };
 use outbound::Pause;
 use plugin_api::{Error, ErrorKind};
+use serde_json::Value;
 
 /// Converts an error of the Azure SDK. `key` describes the key in the message. `bad_request` is the
 /// error kind for status 400 of Key Vault.
@@ -24,6 +25,11 @@ pub(crate) fn convert(key: &str, bad_request: ErrorKind, error: &azure_core::Err
     let kind = match cause.kind() {
         SdkErrorKind::HttpResponse { status, raw_response, .. } => {
             let status = u16::from(*status);
+            if !is_from_azure(cause) {
+                let error = outbound::foreign_response("Azure", status);
+                return Error { message: format!("{key}: {step}{error}"), ..error };
+            }
+
             text.push_str(&format!(" (status {status})"));
             let headers = raw_response.as_ref().map(|response| response.headers());
             if let Some(wait) = headers.and_then(|all| all.get_optional_str(&RETRY_AFTER)) {
@@ -42,6 +48,20 @@ pub(crate) fn convert(key: &str, bad_request: ErrorKind, error: &azure_core::Err
     // poll quickly.
     let maybe_applied = !matches!(cause.kind(), SdkErrorKind::Connection | SdkErrorKind::Io);
     Error { maybe_applied, ..Error::new(kind, format!("{key}: {step}{text}")) }
+}
+
+/// Reports whether an error of the SDK has an error response of Azure, and not of a proxy.
+pub(crate) fn is_from_azure(error: &azure_core::Error) -> bool {
+    let SdkErrorKind::HttpResponse { raw_response: Some(response), .. } = error.kind() else {
+        return false;
+    };
+    is_azure_error(&serde_json::from_slice(response.body()).unwrap_or_default())
+}
+
+/// Reports whether a body has the format of Key Vault's errors, or of a login's errors.
+pub(crate) fn is_azure_error(body: &Value) -> bool {
+    let is_text = |pointer| body.pointer(pointer).is_some_and(Value::is_string);
+    is_text("/error/code") || is_text("/error_description")
 }
 
 /// Begins a pause of all requests if the response in this error asks for one.

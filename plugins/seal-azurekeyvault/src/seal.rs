@@ -18,7 +18,7 @@ use plugin_api::{Blob, Error, ErrorKind, Op, Result, Seal, SealStatus, Secret};
 use crate::{
     config::Config,
     credential::connect,
-    error::{convert, note_pause},
+    error::{convert, is_from_azure, note_pause},
     http::HttpClients,
     vault,
 };
@@ -126,7 +126,11 @@ impl AzureSeal {
     async fn current_key(&self, client: &Client) -> azure_core::Result<Option<CurrentKey>> {
         let response = match client.keys.get_key(&self.config.key_name, None).await {
             Ok(response) => response,
-            Err(error) if error.http_status() == Some(StatusCode::NotFound) => return Ok(None),
+            Err(error)
+                if error.http_status() == Some(StatusCode::NotFound) && is_from_azure(&error) =>
+            {
+                return Ok(None);
+            }
             Err(error) => return Err(error),
         };
 

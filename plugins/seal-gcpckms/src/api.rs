@@ -93,8 +93,11 @@ fn decode(response: &Response<Bytes>) -> Result<Value> {
     }
 
     let text = |pointer| body.pointer(pointer).and_then(Value::as_str);
-    let reason = outbound::excerpt(text("/error/message").unwrap_or("unexpected response"));
-    let (kind, remedy) = classify(status, text("/error/status").unwrap_or_default(), &reason);
+    let Some((code, reason)) = text("/error/status").zip(text("/error/message")) else {
+        return Err(outbound::foreign_response("Cloud KMS", status));
+    };
+    let reason = outbound::excerpt(reason);
+    let (kind, remedy) = classify(status, code, &reason);
 
     // For a seal, `maybe_applied` means that the service has responded. The server then does not
     // poll quickly.
@@ -126,7 +129,6 @@ fn classify(status: u16, code: &str, reason: &str) -> (ErrorKind, &'static str) 
             (PermissionDenied, "; check \"project\", \"region\", \"key_ring\" and \"crypto_key\"")
         }
         (429, _) => (RateLimited, "; if this lasts, raise the quota of Cloud KMS in the project"),
-        (408 | 409 | 499.., _) => (Unavailable, ""),
-        _ => (ErrorKind::Internal, "; check that \"endpoint\" names Cloud KMS"),
+        _ => (Unavailable, ""),
     }
 }

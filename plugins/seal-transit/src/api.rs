@@ -112,10 +112,14 @@ impl Api {
     }
 }
 
+fn is_redirect(status: u16) -> bool {
+    matches!(status, 301 | 302 | 307 | 308)
+}
+
 /// Returns the target if the response is a redirect. Fails if the redirect leads from HTTPS to
 /// plain HTTP, or has no valid target.
 fn redirect(from: &Url, response: &Response<Bytes>) -> Result<Option<Url>> {
-    if !matches!(response.status().as_u16(), 301 | 302 | 307 | 308) {
+    if !is_redirect(response.status().as_u16()) {
         return Ok(None);
     }
 
@@ -134,14 +138,22 @@ fn redirect(from: &Url, response: &Response<Bytes>) -> Result<Option<Url>> {
 fn decode(response: &Response<Bytes>, token: Option<&HeaderValue>) -> Result<Value> {
     let status = response.status().as_u16();
     let body: Value = serde_json::from_slice(response.body()).unwrap_or_default();
-    if status == 200 && body.is_object() {
+    if !is_from_vault(&body) && !is_redirect(status) {
+        return Err(outbound::foreign_response("Vault or OpenBao", status));
+    }
+    if status == 200 {
         return Ok(body);
     }
 
     let errors = body.get("errors").and_then(Value::as_array).into_iter().flatten();
     let mut reason = errors.filter_map(Value::as_str).collect::<Vec<_>>().join(", ");
     let code = response.headers().get(codes::ERROR_HEADER).and_then(|it| it.to_str().ok());
-    let (kind, remedy) = classify(status, Reason::of_message(code, &reason), token.is_some());
+    // Vault sends status 500 if an RSA key has not encrypted the ciphertext. No retry changes that.
+    let (kind, remedy) = if reason.contains("failed to RSA decrypt the ciphertext") {
+        (ErrorKind::InvalidArgument, "")
+    } else {
+        classify(status, Reason::of_message(code, &reason), token.is_some())
+    };
 
     // An error text may quote the token, which must not reach the log.
     if let Some(token) = token.and_then(|token| token.to_str().ok()) {
@@ -152,6 +164,14 @@ fn decode(response: &Response<Bytes>, token: Option<&HeaderValue>) -> Result<Val
     let reason = outbound::excerpt(&items.replace("\n\t*", ","));
     let reason = if reason.is_empty() { "unexpected response" } else { &reason };
     Err(Error::new(kind, format!("{reason} (status {status}){remedy}")).maybe_applied())
+}
+
+/// Reports whether a body has the format of Vault's results or of its errors.
+fn is_from_vault(body: &Value) -> bool {
+    let errors = body.get("errors").and_then(Value::as_array);
+    body.get("lease_duration").is_some()
+        || ["data", "auth"].iter().any(|name| body.get(name).is_some_and(Value::is_object))
+        || errors.is_some_and(|errors| errors.iter().all(Value::is_string))
 }
 
 /// Returns the kind of an error response, and advice for the operator.

@@ -24,6 +24,10 @@ const NO_LEADER: [&str; 4] = [
     "Raft leader not found",
     "node is not the leader",
 ];
+/// Errors of a request that exceeds a limit of Consul.
+const TOO_LARGE: [&str; 3] = ["too many operations", "too large, max size", "is too large ("];
+/// Error of a request whose token Consul does not know.
+const UNKNOWN_TOKEN: &str = "ACL not found";
 
 /// The connections to a Consul agent.
 pub(crate) struct Agent {
@@ -37,12 +41,30 @@ pub(crate) struct Agent {
     pause: Pause,
 }
 
-/// A response of the agent, with any status.
+/// A response with any status, from the agent or from a proxy in front of it.
 pub(crate) struct Response {
     pub(crate) status: u16,
+    /// Whether the response has a header `X-Consul-…`. The result of a read always has one. In
+    /// Consul 1.7, errors and the results of writes have none, so only their bodies identify them.
+    pub(crate) has_consul_header: bool,
     /// Whether Consul says that it has left out results which the token must not read.
     pub(crate) is_filtered: bool,
     pub(crate) body: Vec<u8>,
+}
+
+impl Response {
+    /// Reports whether the body is plain text with these words, like an error of Consul.
+    fn says(&self, words: &str) -> bool {
+        let text = String::from_utf8_lossy(&self.body);
+        !text.trim_start().starts_with(['<', '{']) && text.contains(words)
+    }
+
+    /// Reports whether Consul knows the token, but denies it the request.
+    pub(crate) fn is_denial(&self) -> bool {
+        self.status == 403
+            && !self.says(UNKNOWN_TOKEN)
+            && (self.has_consul_header || self.says("Permission denied"))
+    }
 }
 
 impl Agent {
@@ -123,6 +145,8 @@ impl Agent {
         let header = |name: &str| received.headers().get(name)?.to_str().ok();
         self.pause.note(status, header);
         let is_filtered = header("x-consul-results-filtered-by-acls") == Some("true");
+        let has_consul_header =
+            received.headers().keys().any(|name| name.as_str().starts_with("x-consul-"));
 
         let mut body = Vec::new();
         while let Some(chunk) =
@@ -134,7 +158,7 @@ impl Agent {
             }
             body.extend_from_slice(&chunk);
         }
-        Ok(Response { status, is_filtered, body })
+        Ok(Response { status, has_consul_header, is_filtered, body })
     }
 
     fn timeout_error(&self) -> Error {
@@ -158,28 +182,27 @@ impl Agent {
 
     /// Returns the error for a response with an unexpected status or body.
     pub(crate) fn response_error(&self, response: &Response) -> Error {
-        let text = String::from_utf8_lossy(&response.body);
-        let says = |words: &str| text.contains(words);
-        let (kind, remedy) = match response.status {
-            // Consul answers 403 both for an unknown token and for a missing permission.
-            403 if !says("ACL not found") => return self.permission_error(),
-            401 | 403 => (ErrorKind::Unauthenticated, "check the token"),
-            413 => (
+        let (status, is_consul) = (response.status, response.has_consul_header);
+        let name = self.config.address.name();
+        let says = |words: &str| response.says(words);
+
+        let (kind, remedy) = match status {
+            _ if response.is_denial() => return self.permission_error(),
+            403 if says(UNKNOWN_TOKEN) => (ErrorKind::Unauthenticated, "check the token"),
+            413 if is_consul || TOO_LARGE.into_iter().any(says) => (
                 ErrorKind::TooLarge,
                 "max_txn_ops and max_request_bytes must not exceed the limits of Consul",
             ),
             // A server of Consul answers 503 if only the leader could have served the request.
-            status if status == 429 || (status == 503 && says("rate limit exceeded")) => {
+            429 | 503 if says("rate limit") || (status == 429 && is_consul) => {
                 (ErrorKind::RateLimited, "raise the limits of Consul, or lower max_parallel")
             }
             500.. => (ErrorKind::Unavailable, "check that Consul has a leader"),
-            _ => (ErrorKind::Unavailable, "check the address and its scheme"),
+            300..500 if is_consul => (ErrorKind::Unavailable, "check the settings"),
+            _ => return outbound::foreign_response(&format!("Consul at {name}"), status),
         };
 
-        // The body of a success may contain stored values.
-        let quoted = if response.status == 200 { "unknown format".into() } else { quote(&text) };
-        let name = self.config.address.name();
-        let status = response.status;
+        let quoted = quote(&String::from_utf8_lossy(&response.body));
         let mut error =
             Error::new(kind, format!("Consul at {name} answered {status} ({quoted}); {remedy}"));
 

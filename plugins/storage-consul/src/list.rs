@@ -67,8 +67,8 @@ async fn fetch(agent: &Agent, op: Op, folder: &str) -> Result<Vec<u8>> {
 
     match response.status {
         _ if response.is_filtered => Err(agent.permission_error()),
-        404 if response.body.is_empty() => Ok(b"[]".to_vec()),
-        200 => Ok(response.body),
+        404 if response.has_consul_header && response.body.is_empty() => Ok(b"[]".to_vec()),
+        200 if response.has_consul_header => Ok(response.body),
         _ => Err(agent.response_error(&response)),
     }
 }

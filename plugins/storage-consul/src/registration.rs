@@ -138,14 +138,14 @@ impl Registration {
 
         let text = quote(&String::from_utf8_lossy(&response.body));
         match response.status {
-            200 => Ok(()),
+            200 if response.body.is_empty() => Ok(()),
             // The agent has lost the service, or has never accepted it.
             404 | 500 if path.starts_with(DEREGISTER) && text.contains("Unknown service") => Ok(()),
             400 if text.starts_with("Invalid") => Err(Error::config(format!(
                 "Consul refused the service ({text}); check service_meta, service_address and \
                      api_addr"
             ))),
-            403 if !text.contains("ACL not found") => Err(Error::new(
+            _ if response.is_denial() => Err(Error::new(
                 ErrorKind::PermissionDenied,
                 format!(
                     "Consul at {} denied the registration; set a token whose policy has service \

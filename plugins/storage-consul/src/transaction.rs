@@ -56,10 +56,14 @@ struct State {
     session: Option<String>,
 }
 
+/// The response to a transaction. Consul always sends both fields, so JSON without them is from
+/// another server. `deserialize_with` makes them required, although they can be null.
 #[derive(Deserialize)]
 #[serde(rename_all = "PascalCase")]
 struct Reply {
+    #[serde(deserialize_with = "Option::deserialize")]
     results: Option<Vec<Element<State>>>,
+    #[serde(deserialize_with = "Option::deserialize")]
     errors: Option<Vec<Failure>>,
 }
 

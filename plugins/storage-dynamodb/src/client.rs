@@ -204,7 +204,12 @@ impl Client {
         });
         let response = response.map_err(Error::maybe_applied)?;
 
-        self.parse_response(action, response.status().as_u16(), response.body())
+        // The body cannot identify a success: it is `{}` for a missing item and for a write.
+        let headers = response.headers();
+        let format = headers.get("content-type").map(|it| it.as_bytes()).unwrap_or_default();
+        let is_dynamodb =
+            format.starts_with(b"application/x-amz-json") || headers.contains_key("x-amz-crc32");
+        self.parse_response(action, response.status().as_u16(), is_dynamodb, response.body())
     }
 
     /// Returns the credentials that sign a request. Waits for their source until the deadline.
@@ -221,18 +226,28 @@ impl Client {
     }
 
     /// Returns the JSON of a successful response. Reports rejected credentials to their cache.
-    fn parse_response(&self, action: &str, status: u16, body: &[u8]) -> Result<Value, Failure> {
+    /// `is_dynamodb` says whether the response has the headers of DynamoDB.
+    fn parse_response(
+        &self,
+        action: &str,
+        status: u16,
+        is_dynamodb: bool,
+        body: &[u8],
+    ) -> Result<Value, Failure> {
         let body: Value = serde_json::from_slice(body).unwrap_or_default();
 
         match status {
-            200 if body.is_object() => Ok(body),
-            200 => Err(malformed().maybe_applied().into()),
-            status => {
+            200 if is_dynamodb && body.is_object() => Ok(body),
+            400.. if body.get("__type").is_some() => {
                 let failure = Failure::of_response(action, status, &body);
                 if failure.error.kind == ErrorKind::Unauthenticated {
                     self.config.credentials.note_rejection();
                 }
                 Err(failure)
+            }
+            _ => {
+                let service = format!("DynamoDB at {}", self.config.url);
+                Err(outbound::foreign_response(&service, status).into())
             }
         }
     }

@@ -22,6 +22,12 @@ const LOGIN: [&str; 5] = [
 ];
 /// Cancellation reason of an action whose condition does not hold.
 const FAILED_CONDITION: &str = "ConditionalCheckFailed";
+/// The meaning of an unknown error code.
+const UNKNOWN: Diagnosis = Diagnosis {
+    cause: Cause::Other,
+    kind: ErrorKind::Internal,
+    remedy: "check that the endpoint is one of DynamoDB",
+};
 
 /// A failed request.
 pub(crate) struct Failure {
@@ -71,16 +77,18 @@ impl From<Failure> for Error {
 }
 
 impl Failure {
-    /// Returns the failure for an error response. `maybe_applied` is set if the request could have
-    /// taken effect. The client keeps that flag only for commits.
+    /// Returns the failure for an error of DynamoDB. `maybe_applied` is set if the request could
+    /// have taken effect. The client keeps that flag only for commits.
     pub(crate) fn of_response(action: &str, status: u16, body: &Value) -> Self {
         let code = error_code(body);
-        let Diagnosis { cause, kind, remedy } = diagnose(status, code);
+        let known = diagnose(status, code);
+        let maybe_applied = known.is_none()
+            || matches!(status, 408 | 500..)
+            || code.name == "TransactionInProgressException";
+        let Diagnosis { cause, kind, remedy } = known.unwrap_or(UNKNOWN);
 
         let details = describe(status, code.name, body);
         let text = format!("DynamoDB refused {action} ({details}); {remedy}");
-        let maybe_applied =
-            matches!(status, 408 | 500..) || code.name == "TransactionInProgressException";
         Self { cause, error: Error { maybe_applied, ..Error::new(kind, text) } }
     }
 }
@@ -115,8 +123,11 @@ fn error_code(body: &Value) -> ErrorCode<'_> {
     ErrorCode { name: full_name.rsplit('#').next().unwrap_or_default(), action_index: 0 }
 }
 
-/// Returns the cause, the kind and the remedy of an error.
-fn diagnose(status: u16, ErrorCode { name: code, action_index }: ErrorCode<'_>) -> Diagnosis {
+/// Returns the cause, the kind and the remedy of an error, or `None` for an unknown error.
+fn diagnose(
+    status: u16,
+    ErrorCode { name: code, action_index }: ErrorCode<'_>,
+) -> Option<Diagnosis> {
     use ErrorKind::{Full, Internal, PermissionDenied, RateLimited, Unauthenticated, Unavailable};
     const LATER: &str = "try again later";
 
@@ -148,7 +159,7 @@ fn diagnose(status: u16, ErrorCode { name: code, action_index }: ErrorCode<'_>) 
             (Cause::Other, Internal, "check the primary key of the table, or report this as a bug")
         }
         (408 | 500.., _) => (Cause::Other, Unavailable, LATER),
-        _ => (Cause::Other, Internal, "check that the endpoint is one of DynamoDB"),
+        _ => return None,
     };
-    Diagnosis { cause, kind, remedy }
+    Some(Diagnosis { cause, kind, remedy })
 }

@@ -1,9 +1,20 @@
 //! Conversion of etcd errors. It also decides whether a failed request can be sent to another
 //! member.
+//!
+//! Only its message shows that a gRPC status is from etcd. A proxy can send any code, and the gRPC
+//! library derives codes from HTTP statuses and from reset streams.
 
 use etcd_client::Error as ClientError;
 use plugin_api::{Error, ErrorKind};
-use tonic::{Code, ConnectError, Status};
+use tonic::{ConnectError, Status};
+
+/// Message of etcd for a lease that has expired or was revoked.
+const LEASE_MISSING: &str = "requested lease not found";
+/// Starts of the messages with which the gRPC libraries of etcd and of this client refuse a request.
+const REQUEST_TOO_LARGE: [&str; 2] =
+    ["grpc: received message larger than max", "Error, encoded message length too large"];
+/// Start of the message with which the gRPC library of this client refuses a response.
+const RESPONSE_TOO_LARGE: &str = "Error, decoded message length too large";
 
 /// A failed etcd request.
 #[derive(Debug)]
@@ -101,7 +112,7 @@ pub(crate) fn full() -> Error {
 /// Reports whether a request failed because its lease has expired or was revoked.
 pub(crate) fn is_lease_missing(error: &ClientError) -> bool {
     match error {
-        ClientError::GRpcStatus(status) => status.code() == Code::NotFound,
+        ClientError::GRpcStatus(status) => etcd_message(status) == Some(LEASE_MISSING),
         ClientError::LeaseKeepAliveError(message) => message == "lease not found",
         _ => false,
     }
@@ -109,29 +120,30 @@ pub(crate) fn is_lease_missing(error: &ClientError) -> bool {
 
 /// Reports whether etcd refused a request because the user lacks a role or a permission.
 pub(crate) fn is_permission_denied(error: &ClientError) -> bool {
-    matches!(error, ClientError::GRpcStatus(status) if status.code() == Code::PermissionDenied)
+    let ClientError::GRpcStatus(status) = error else { return false };
+    etcd_message(status) == Some("permission denied")
 }
 
 /// Reports whether a login failed because etcd does not use authentication.
 pub(crate) fn is_authentication_off(error: &ClientError) -> bool {
     let ClientError::GRpcStatus(status) = error else { return false };
-    status.message() == "etcdserver: authentication is not enabled"
+    etcd_message(status) == Some("authentication is not enabled")
 }
 
 /// Reports whether a response was larger than the client accepts.
 pub(crate) fn is_response_too_large(error: &ClientError) -> bool {
     let ClientError::GRpcStatus(status) = error else { return false };
-    status.code() == Code::OutOfRange && !status.message().starts_with("etcdserver: ")
+    status.message().starts_with(RESPONSE_TOO_LARGE)
 }
 
-/// Converts a gRPC status, which comes from etcd or from the connection to it.
+/// Returns the message of a status without its prefix, if the status is from etcd.
+fn etcd_message(status: &Status) -> Option<&str> {
+    status.message().strip_prefix("etcdserver: ")
+}
+
+/// Converts a gRPC status, which comes from etcd, from a proxy, or from the connection.
 fn from_status(status: &Status) -> Failure {
-    // etcd uses this code for a missing lease, and only the HA lock has leases.
-    if status.code() == Code::NotFound {
-        let message = "a lease of etcd expired before the HA lock could use it; check the network";
-        return Failure::not_applied(ErrorKind::Timeout, message, Retry::Never);
-    }
-    if let Some(message) = status.message().strip_prefix("etcdserver: ") {
+    if let Some(message) = etcd_message(status) {
         return from_etcd(message);
     }
 
@@ -148,12 +160,16 @@ fn from_status(status: &Status) -> Failure {
         return Failure::not_applied(ErrorKind::Unavailable, message, Retry::NewConnection);
     }
 
-    match status.code() {
-        Code::ResourceExhausted | Code::OutOfRange => too_large(status.message()),
+    match status.message() {
+        text if REQUEST_TOO_LARGE.iter().any(|start| text.starts_with(start)) => too_large(text),
+        text if text.starts_with(RESPONSE_TOO_LARGE) => {
+            Failure { error: too_large(text).error.maybe_applied(), retry: Retry::Never }
+        }
         // The message of etcd's Raft library if there is no leader.
-        Code::Unknown if status.message() == "raft proposal dropped" => no_leader(),
+        "raft proposal dropped" => no_leader(),
         _ => {
-            let message = format!("the connection to etcd was lost: {reason}");
+            let message =
+                format!("no response from etcd: {reason}; check the member and any proxy");
             Failure::outcome_unknown(message, Retry::NewConnection)
         }
     }
@@ -197,6 +213,14 @@ fn from_etcd(message: &str) -> Failure {
             "the authentication token of etcd has expired",
             Retry::NewConnection,
         ),
+        // Only the HA lock has leases.
+        LEASE_MISSING => refused(
+            ErrorKind::Timeout,
+            "a lease of etcd expired before the HA lock could use it; check the network",
+        ),
+        "key is not provided" | "duplicate key given in txn request" | "too large lease TTL" => {
+            refused(ErrorKind::Internal, &format!("etcd refused a request: {message}"))
+        }
         "no leader" => no_leader(),
         "leader changed" => interrupted(Retry::AfterElection),
         "not capable" | "rpc not supported for learner" => try_other_member(ErrorKind::Unavailable),
@@ -211,12 +235,8 @@ fn from_etcd(message: &str) -> Failure {
             failure.error.retryable = false;
             failure
         }
-        _ if message.starts_with("request timed out")
-            || ["server stopped", "unhealthy cluster"].contains(&message) =>
-        {
-            interrupted(Retry::OtherMember)
-        }
-        _ => refused(ErrorKind::Internal, &format!("etcd refused a request: {message}")),
+        // Any other error, such as "request timed out" or "server stopped", may follow the commit.
+        _ => interrupted(Retry::OtherMember),
     }
 }
 
@@ -262,6 +282,8 @@ fn describe_causes(error: &(dyn std::error::Error + 'static)) -> String {
 
 #[cfg(test)]
 mod tests {
+    use tonic::Code;
+
     use super::*;
 
     fn failure(code: Code, message: &str) -> Failure {
@@ -297,11 +319,29 @@ mod tests {
         let want = (ErrorKind::Unavailable, true, Retry::OtherMember);
         check(Code::Unavailable, "etcdserver: request timed out", want);
         check(Code::Unavailable, "etcdserver: server stopped", want);
+        check(Code::Cancelled, "etcdserver: request canceled", want);
+        check(Code::FailedPrecondition, "etcdserver: an error of a later release", want);
         let want = (ErrorKind::Unavailable, true, Retry::AfterElection);
         check(Code::Unavailable, "etcdserver: leader changed", want);
         let want = (ErrorKind::Unavailable, true, Retry::NewConnection);
         check(Code::Unknown, "transport error", want);
         check(Code::Cancelled, "operation was canceled", want);
+    }
+
+    #[test]
+    fn a_status_of_a_proxy_is_an_outage_whatever_its_code_is() {
+        for code in (1..=16).map(Code::from_i32) {
+            for message in ["", "Not Found", "grpc-status header missing"] {
+                check(code, message, (ErrorKind::Unavailable, true, Retry::NewConnection));
+
+                let error = ClientError::GRpcStatus(Status::new(code, message));
+                let verdicts = [is_lease_missing, is_permission_denied, is_response_too_large];
+                assert!(!verdicts.iter().any(|holds| holds(&error)), "{code:?} {message}");
+            }
+        }
+
+        let missing = Status::not_found("etcdserver: requested lease not found");
+        assert!(is_lease_missing(&ClientError::GRpcStatus(missing)));
     }
 
     #[test]

@@ -10,6 +10,13 @@ pub(crate) const SHARED_SESSION: &str = "a connection pooler shares database ses
      clients, so transactions would not be serializable; set pool_mode = session in PgBouncer, or \
      connect to PostgreSQL directly";
 
+/// Codes, and classes of codes, with which PostgreSQL rolls a statement back. A pooler reports the
+/// loss of its own connection with other codes, such as 08006, 40003, 58000 or XX000.
+const ROLLED_BACK: [&str; 16] = [
+    "0A", "21", "22", "23", "25", "26", "3F", "40001", "40P01", "42", "53", "54", "55", "57014",
+    "XX001", "XX002",
+];
+
 /// Marks a failed TLS handshake in a message, because plugin errors have no such kind.
 const TLS_FAILED: &str = "the TLS handshake failed";
 
@@ -43,10 +50,14 @@ pub(crate) fn is_out_of_memory(error: &tokio_postgres::Error) -> bool {
     error.code() == Some(&SqlState::OUT_OF_MEMORY) && !outcome_is_unknown(error)
 }
 
-/// Reports whether a failed write may have taken effect. PostgreSQL reports a failed statement with
-/// the severity `ERROR`. After any other error the connection is lost, possibly after the commit.
+/// Reports whether a failed write may have taken effect. Only the severity `ERROR` with a code in
+/// [`ROLLED_BACK`] proves that it has not. With a higher severity, the connection is lost, possibly
+/// after the commit.
 pub(crate) fn outcome_is_unknown(error: &tokio_postgres::Error) -> bool {
-    error.as_db_error().is_none_or(|error| error.parsed_severity() != Some(Severity::Error))
+    error.as_db_error().is_none_or(|error| {
+        error.parsed_severity() != Some(Severity::Error)
+            || !ROLLED_BACK.iter().any(|start| error.code().code().starts_with(start))
+    })
 }
 
 /// Converts a PostgreSQL error. Its message contains no details, because they can contain values.

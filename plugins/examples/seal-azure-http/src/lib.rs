@@ -168,8 +168,12 @@ fn send(op: Op, method: Method, url: &str, headers: &[(&str, &str)], body: &str)
         http::request(op, method, url, &headers, body.as_bytes())?;
 
     let response: Value = serde_json::from_slice(&body).unwrap_or_default();
+    let is_from_azure =
+        response["error"]["code"].is_string() || response["error_description"].is_string();
     let kind = match status {
         200 => return Ok(response),
+        // The response of a proxy says nothing about the key.
+        _ if !is_from_azure => ErrorKind::Unavailable,
         400 => ErrorKind::Corrupt,
         401 => ErrorKind::Unauthenticated,
         403 | 404 => ErrorKind::PermissionDenied,
@@ -209,6 +213,7 @@ fn version(kid: &Value) -> Result<String> {
     Ok(text(kid)?.rsplit('/').next().unwrap_or_default().to_owned())
 }
 
+/// Returns the error for a success that Azure would not send, such as a page of a proxy.
 fn unreadable() -> Error {
-    Error::new(ErrorKind::Internal, "the response of Azure cannot be decoded")
+    Error::new(ErrorKind::Unavailable, "the response is not from Azure").maybe_applied()
 }

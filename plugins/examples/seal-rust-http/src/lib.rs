@@ -78,11 +78,18 @@ impl TransitSeal {
         let body = body.map(|body| body.to_string()).unwrap_or_default();
         let response = http::request(op, method, &url, &headers, body.as_bytes())?;
 
-        if response.status != 200 {
-            // `maybe_applied` tells a sealed server to wait before its next attempt.
-            return Err(refusal(response.status).maybe_applied());
-        }
-        serde_json::from_slice(&response.body).map_err(|_bad| unreadable())
+        // Only the KMS sends these fields. Any other response is from a proxy, and is an outage.
+        let json: Value = serde_json::from_slice(&response.body).unwrap_or_default();
+        let error = match response.status {
+            200 if json["data"].is_object() => return Ok(json),
+            status if json["errors"].is_array() => refusal(status),
+            status => {
+                let message = format!("the response (status {status}) is not from the KMS");
+                Error::new(ErrorKind::Unavailable, message)
+            }
+        };
+        // `maybe_applied` tells a sealed server to wait before its next attempt.
+        Err(error.maybe_applied())
     }
 
     fn text<'a>(&self, response: &'a Value, field: &str) -> Result<&'a str> {
@@ -90,7 +97,7 @@ impl TransitSeal {
     }
 }
 
-/// Returns the error for a response of the KMS with a status other than 200.
+/// Returns the error for an error response of the KMS.
 fn refusal(status: u16) -> Error {
     match status {
         400 => Error::new(ErrorKind::Corrupt, "the KMS cannot decrypt this blob"),

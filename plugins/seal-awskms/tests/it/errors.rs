@@ -6,8 +6,9 @@ use std::{
     time::{Duration, Instant},
 };
 
-use plugin_api::{Error, ErrorKind, Op, Secret, Settings};
+use plugin_api::{Blob, Error, ErrorKind, Op, Secret, Settings};
 use seal_awskms::GrantedKmsKey;
+use testkit::reverse_proxy::{ReverseProxy, replies};
 
 use crate::{
     aws::{AWS, op, open},
@@ -87,10 +88,26 @@ async fn refusals_have_a_kind() {
         let want = format!("AWS KMS failed to encrypt with the key \"k\": {code}: a reason");
         assert_eq!(error.message, want);
     }
-    // A proxy may give a response of its own.
-    let url = stub::serve(|_| (502, "<html>".to_owned())).await;
+}
+
+#[tokio::test]
+async fn each_reply_of_a_proxy_is_an_outage() {
+    let proxy = ReverseProxy::without_service();
+    let url = proxy.url();
     let settings = [("endpoint", url.as_str()), ("kms_key_id", "k"), ("region", "us-east-1")];
-    assert_eq!(wrap(op(), &settings).await.kind, ErrorKind::Unavailable);
+    let (seal, secret) = (open(&settings).await.unwrap(), Secret::new(vec![7]));
+    let blob = Blob { ciphertext: vec![7], ..Blob::default() };
+
+    for reply in replies() {
+        proxy.answer(reply);
+        for error in [
+            seal.status(op()).await.err(),
+            seal.wrap(op(), &secret, b"").await.err(),
+            seal.unwrap(op(), &blob, b"").await.err(),
+        ] {
+            assert!(error.as_ref().is_some_and(|it| it.retryable), "{reply:?}: {error:?}");
+        }
+    }
 }
 
 /// A sealed server polls quickly after a retryable error without `maybe_applied`.

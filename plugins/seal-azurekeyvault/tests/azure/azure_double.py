@@ -18,6 +18,7 @@ The first line of the output contains the port. One port on 127.0.0.1 serves eve
    "identities": [CLIENT_ID or RESOURCE_ID, …],    ("" is the system-assigned identity)
    "faults": {OPERATION: {"status": 429, "code": …, "message": …, "retry_after": …, "delay": …,
                           "times": …}},            (without "times", the fault does not end)
+                                                   (with "body" and "content_type", a proxy answers)
    "secrets": {NAME: [{"value": …, "contentType": …}, …]},   (versions v1, v2, …; the last is newest)
    "arc_challenge": PATH}                          (the file that Azure Arc names instead of its own)
   The response has the number of requests for each operation.
@@ -139,6 +140,8 @@ class Azure:
         time.sleep(fault.get("delay", 0))
         if "status" in fault:
             headers = {"Retry-After": str(fault["retry_after"])} if "retry_after" in fault else {}
+            if "body" in fault:
+                raise Refusal(fault["status"], fault["body"], {"Content-Type": fault["content_type"]})
             message = fault.get("message", "The request was refused.")
             raise vault_error(fault["status"], fault.get("code", "Fault"), message, headers=headers)
 
@@ -389,7 +392,7 @@ class Handler(BaseHTTPRequestHandler):
             status, headers, body = 200, {}, self.route(content)
         except Refusal as refusal:
             status, headers, body = refusal.status, refusal.headers, refusal.body
-        text = json.dumps(body).encode()
+        text = (body if isinstance(body, str) else json.dumps(body)).encode()
         self.send_response(status)
         headers = {"Content-Type": "application/json", "Content-Length": len(text)} | headers
         for name, value in headers.items():

@@ -2,9 +2,10 @@
 
 use std::time::{Duration, Instant};
 
-use plugin_api::{ErrorKind, Op, Secret};
+use plugin_api::{Blob, ErrorKind, Op, Secret};
 use reqwest::Method;
 use serde_json::json;
+use testkit::reverse_proxy::{Reply, replies};
 
 use crate::double::{APPLICATION, Azure, KEY, op, round_trip};
 
@@ -55,6 +56,10 @@ async fn the_download_of_a_certificate_is_repeated_after_throttling() {
     // This pause ends after the deadline.
     azure.fault("secret", json!({"status": 429, "times": 1, "retry_after": 200})).await;
     assert!(download().await.unwrap_err().message.contains("status 429"));
+
+    let proxy_reply = json!({"status": 404, "content_type": "text/plain", "body": "", "times": 1});
+    azure.fault("secret", proxy_reply).await;
+    download().await.unwrap();
 }
 
 #[tokio::test]
@@ -118,4 +123,34 @@ async fn no_request_is_sent_before_the_time_in_retry_after() {
     seal.status(op()).await.unwrap_err();
     seal.status(op()).await.unwrap();
     assert!(start.elapsed() >= Duration::from_secs(1));
+}
+
+#[tokio::test]
+async fn each_reply_of_a_proxy_is_an_outage() {
+    let azure = Azure::start().await;
+    let (application, machine) = (azure.open().await, azure.open_as(&[], &[]).await.unwrap());
+    let secret = Secret::new(vec![7; 32]);
+    let blob = Blob { ciphertext: vec![255], key_id: "1".to_owned(), ..Blob::default() };
+
+    // A seal keeps its access token, so the faults of the logins come first.
+    for (seal, operations) in [
+        (&machine, &["identity"][..]),
+        (&application, &["token"]),
+        (&application, &["get", "wrapkey", "unwrapkey"]),
+    ] {
+        for reply @ Reply { status, content_type, body } in replies() {
+            let fault = json!({ "status": status, "content_type": content_type, "body": body });
+            let faults = operations.iter().map(|name| ((*name).to_owned(), fault.clone()));
+            azure.control(json!({ "faults": faults.collect::<serde_json::Map<_, _>>() })).await;
+
+            for error in [
+                seal.status(op()).await.err(),
+                seal.wrap(op(), &secret, b"").await.err(),
+                seal.unwrap(op(), &blob, b"").await.err(),
+            ] {
+                let is_outage = error.as_ref().is_some_and(|it| it.retryable);
+                assert!(is_outage, "{operations:?} {reply:?}: {error:?}");
+            }
+        }
+    }
 }

@@ -1,8 +1,11 @@
 //! Tests of the errors for invalid settings, refused calls and damaged data.
 
-use plugin_api::{ErrorKind::*, Secret};
+use plugin_api::{Blob, ErrorKind::*, Secret};
 use serde_json::json;
-use testkit::cloud_kms::CloudKms;
+use testkit::{
+    cloud_kms::CloudKms,
+    reverse_proxy::{ReverseProxy, replies},
+};
 
 use crate::support::{check, file, op, open, round_trip};
 
@@ -27,7 +30,7 @@ async fn each_refusal_has_its_kind_and_remedy() {
         (403, PermissionDenied, "roles/cloudkms.cryptoKeyEncrypterDecrypter"),
         (429, RateLimited, "raise the quota"),
         (503, Unavailable, "cryptoKeys/unseal\": A fault (status 503)"),
-        (302, Internal, "check that \"endpoint\""),
+        (302, Unavailable, "is not from Cloud KMS"),
     ] {
         kms.control(&json!({ "faults": { "kms": { "status": status } } }));
         assert!(check(round_trip(&seal).await, kind, text).maybe_applied);
@@ -114,4 +117,22 @@ async fn an_invalid_setting_is_named_without_its_secret() {
         check(open(&kms, &settings).await, ConfigInvalid, text);
     }
     assert_eq!(kms.control(&json!({}))["calls"], json!({}));
+}
+
+#[tokio::test]
+async fn each_reply_of_a_proxy_is_an_outage() {
+    let (kms, proxy) = (CloudKms::start(), ReverseProxy::without_service());
+    let seal = open(&kms, &[("endpoint", &proxy.url())]).await.unwrap();
+    let (secret, blob) = (Secret::new(vec![7]), Blob { ciphertext: vec![7], ..Blob::default() });
+
+    for reply in replies() {
+        proxy.answer(reply);
+        for error in [
+            seal.status(op()).await.err(),
+            seal.wrap(op(), &secret, b"").await.err(),
+            seal.unwrap(op(), &blob, b"").await.err(),
+        ] {
+            assert!(error.as_ref().is_some_and(|it| it.retryable), "{reply:?}: {error:?}");
+        }
+    }
 }

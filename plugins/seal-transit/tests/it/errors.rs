@@ -4,12 +4,15 @@ use std::time::Duration;
 
 use conformance::Proxy;
 use plugin_api::{
-    Error,
+    Blob, Error,
     ErrorKind::{self, *},
     Op, Secret,
 };
 use serde_json::json;
-use testkit::vault::Vault;
+use testkit::{
+    reverse_proxy::{ReverseProxy, replies},
+    vault::Vault,
+};
 
 use crate::support::{op, open, round_trip, stub};
 
@@ -28,7 +31,7 @@ async fn each_refusal_of_vault_names_its_remedy() {
         (("token", "wrong"), Unauthenticated, "permission denied, invalid token (status 403); the"),
         (("token", ""), Unauthenticated, "set \"token\""),
         (("mount_path", "other"), PermissionDenied, "\"mount_path\""),
-        (("mount_path", "cubbyhole"), Internal, "unexpected response (status 204)"),
+        (("mount_path", "cubbyhole"), Unavailable, "(status 204) is not from Vault"),
         // The root token may create keys, but the seal does not use this permission.
         (("key_name", "missing"), PermissionDenied, "the key does not exist"),
         (("key_name", "derived"), PermissionDenied, "without derivation"),
@@ -42,6 +45,7 @@ async fn each_refusal_of_vault_names_its_remedy() {
     vault.write("transit/keys/other", &json!({ "type": "rsa-2048" }));
     let other = open(vault.address(), &[root, ("key_name", "other")]).await.unwrap();
     round_trip(&other).await.unwrap();
+    check(&other.unwrap(op(), &blob, b"").await.unwrap_err(), Corrupt, "that has encrypted");
     vault.write("transit/keys/third", &json!({}));
     let third = open(vault.address(), &[root, ("key_name", "third")]).await.unwrap();
     check(&third.unwrap(op(), &blob, b"").await.unwrap_err(), Corrupt, "that has encrypted");
@@ -64,7 +68,7 @@ async fn unexpected_responses_are_errors_without_the_token() {
     let settings = [("token", "canary-token"), ("disable_renewal", "true")];
     let large = "x".repeat(2 << 20);
     for (head, body, kind, text) in [
-        ("200 OK", "<html>", Internal, "names Vault or OpenBao"),
+        ("200 OK", "<html>", Unavailable, "is not from Vault or OpenBao"),
         ("200 OK", r#"{"data":{"ciphertext":"x"}}"#, Internal, "no valid ciphertext"),
         ("200 OK", large.as_str(), Unavailable, "has more than"),
         ("502 Bad Gateway", "<html>", Unavailable, "status 502"),
@@ -86,4 +90,23 @@ async fn unexpected_responses_are_errors_without_the_token() {
     let seal = open(&link.address(), &settings).await.unwrap();
     let error = seal.status(Op::within(Duration::from_millis(100))).await.unwrap_err();
     check(&error, Timeout, "no response before the deadline");
+}
+
+#[tokio::test]
+async fn each_reply_of_a_proxy_is_an_outage() {
+    let proxy = ReverseProxy::without_service();
+    let seal = open(&proxy.url(), &[("token", "a-token"), ("disable_renewal", "true")]).await;
+    let (seal, secret) = (seal.unwrap(), Secret::new(vec![7]));
+    let blob = Blob { ciphertext: b"vault:v1:AA==".to_vec(), ..Blob::default() };
+
+    for reply in replies() {
+        proxy.answer(reply);
+        for error in [
+            seal.status(op()).await.err(),
+            seal.wrap(op(), &secret, b"").await.err(),
+            seal.unwrap(op(), &blob, b"").await.err(),
+        ] {
+            assert!(error.as_ref().is_some_and(|it| it.retryable), "{reply:?}: {error:?}");
+        }
+    }
 }

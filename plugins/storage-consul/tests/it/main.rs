@@ -9,6 +9,8 @@ mod lock_keys;
 #[cfg(test)]
 mod requests;
 #[cfg(test)]
+mod reverse_proxy;
+#[cfg(test)]
 mod security;
 #[cfg(test)]
 mod settings;

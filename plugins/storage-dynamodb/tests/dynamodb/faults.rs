@@ -1,9 +1,12 @@
 //! Tests of throttling, of errors of the service, and of lost responses.
 
+use std::time::Duration;
+
 use plugin_api::{Check, ErrorKind};
 use serde_json::{Value, json};
+use testkit::reverse_proxy::{Reply, ReverseProxy, replies};
 
-use crate::support::{Service, apply, names, op, put, read, short_op};
+use crate::support::{Service, apply, names, op, open, put, read, short_op};
 
 const COMMIT: &str = "TransactWriteItems";
 
@@ -99,4 +102,38 @@ async fn a_slow_commit_is_awaited_with_its_token() {
     });
     service.release();
     commit.await.unwrap();
+}
+
+#[tokio::test]
+async fn each_reply_of_a_proxy_is_an_outage() {
+    const TTL: Duration = Duration::from_secs(60);
+    let service = Service::start();
+    let proxy = ReverseProxy::start(&service.address());
+    let opened = open(&proxy.address(), &[("dynamodb_max_retries", "0")]).await.unwrap();
+    let (storage, lock) = (opened.storage.unwrap(), opened.ha_lock.unwrap());
+    lock.acquire(op(), "lock", "one", TTL).await.unwrap().unwrap();
+
+    let unknown = r#"{"__type":"com.amazonaws.dynamodb.v20120810#NewException"}"#;
+    let unknown = Reply { status: 400, content_type: "application/x-amz-json-1.0", body: unknown };
+    for reply in replies().chain([unknown]) {
+        // After a commit, the next one needs no other request.
+        proxy.forward();
+        apply(&storage, &[put("a", "1")]).await;
+
+        proxy.answer(reply);
+        let error = storage.delete(op(), "a").await.unwrap_err();
+        assert!(error.maybe_applied, "{reply:?}: {error:?}");
+
+        for error in [
+            Some(error),
+            storage.get(op(), "a").await.err(),
+            storage.list(op(), "", "", 0).await.err(),
+            lock.acquire(op(), "lock", "two", TTL).await.err(),
+            lock.renew(op(), "lock", "one", TTL).await.err(),
+            lock.release(op(), "lock", "one").await.err(),
+        ] {
+            let retryable = error.as_ref().map(|it| it.retryable);
+            assert_eq!(retryable, Some(reply != unknown), "{reply:?}: {error:?}");
+        }
+    }
 }

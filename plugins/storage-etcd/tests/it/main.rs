@@ -13,6 +13,8 @@ mod full;
 #[cfg(test)]
 mod members;
 #[cfg(test)]
+mod reverse_proxy;
+#[cfg(test)]
 mod roles;
 #[cfg(test)]
 mod security;

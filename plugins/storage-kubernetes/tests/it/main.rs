@@ -5,4 +5,6 @@ mod conformance;
 #[cfg(test)]
 mod leases;
 #[cfg(test)]
+mod reverse_proxy;
+#[cfg(test)]
 mod support;

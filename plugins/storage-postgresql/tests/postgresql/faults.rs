@@ -229,3 +229,23 @@ async fn a_cold_start_works_with_round_trips_of_two_seconds() {
     assert_eq!(lock.acquire(wait, "core/lock", "one", ttl).await.unwrap(), Some(ttl));
     assert_eq!(lock.renew(op(), "core/lock", "one", ttl * 4).await.unwrap(), Some(ttl * 4));
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn only_a_known_error_proves_that_a_write_has_failed() {
+    let server = Postgres::start();
+    let storage = server.storage().await;
+    // The trigger fails with the key of the entry as its code.
+    server.sql(
+        "CREATE FUNCTION fail() RETURNS trigger LANGUAGE plpgsql
+            AS $$ BEGIN RAISE 'failed' USING ERRCODE = NEW.key; END $$;
+        CREATE TRIGGER fail BEFORE INSERT ON vault_kv_store FOR EACH ROW EXECUTE FUNCTION fail()",
+    );
+
+    for (code, maybe_applied) in
+        [("42501", false), ("08006", true), ("40003", true), ("58000", true), ("XX000", true)]
+    {
+        let error = storage.put(op(), code, Bytes::from("v")).await.unwrap_err();
+        assert!(error.message.contains(code), "{error}");
+        assert_eq!(error.maybe_applied, maybe_applied, "{error}");
+    }
+}

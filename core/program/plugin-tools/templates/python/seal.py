@@ -44,11 +44,25 @@ def call_kms(method, path, body=None):
     url = f"{Kms.address}/v1/transit/{path}/{Kms.key_name}"
     content = b"" if body is None else json.dumps(body).encode()
     status, response = request(method, url, {"x-vault-token": Kms.token}, content)
-    if status != 200:
+    fields = json_object(response)
+    if status == 200 and "data" in fields:
+        return fields["data"]
+
+    # Only the KMS sends these fields. Any other response is from a proxy, and is an outage.
+    kind, message = ErrorKind.UNAVAILABLE, f"the response (status {status}) is not from the KMS"
+    if "errors" in fields:
         kind, message = REFUSALS.get(status, (ErrorKind.UNAVAILABLE, f"the KMS answered {status}"))
-        # The KMS has responded, so a sealed server must wait longer before it retries.
-        raise failed(kind, message, maybe_applied=True)
-    return json.loads(response)["data"]
+    # A server has responded, so a sealed server must wait longer before it retries.
+    raise failed(kind, message, maybe_applied=True)
+
+
+def json_object(body):
+    """Returns the fields of a JSON object. Any other body has no fields."""
+    try:
+        value = json.loads(body)
+    except ValueError:
+        return {}
+    return value if isinstance(value, dict) else {}
 
 
 def text(value):

@@ -141,24 +141,38 @@ impl GrantedKey {
     }
 
     /// Builds the response for the guest. It has the service's status, no headers, and only the
-    /// known results or the error code.
+    /// known results or the error code. A response with neither is from a proxy, and is an outage.
     fn reduce(&self, received: &Response<Bytes>) -> Result<KeyResponse> {
-        let json = serde_json::from_slice::<Map<String, Value>>(received.body());
+        let mut members: Map<String, Value> =
+            serde_json::from_slice(received.body()).unwrap_or_default();
 
         if !received.status().is_success() {
-            let json = Value::Object(json.unwrap_or_default());
+            let json = Value::Object(members);
+            if text_at(&json, self.api.error_code).is_none() {
+                return Err(self.foreign_response(received.status()));
+            }
+
             let response = json_response(received.status(), &self.error_for_guest(&json));
             return Ok(KeyResponse { response, reason: Some(self.reason_for_operator(&json)) });
         }
 
-        let mut members = json.map_err(|_malformed| {
-            let message = format!("{}: the response is not JSON", self.description());
-            Error::new(ErrorKind::Unavailable, message).maybe_applied()
-        })?;
         members.retain(|name, _| self.api.results.contains(&name.as_str()));
+        if members.is_empty() {
+            return Err(self.foreign_response(received.status()));
+        }
 
         let response = json_response(received.status(), &Value::Object(members));
         Ok(KeyResponse { response, reason: None })
+    }
+
+    fn foreign_response(&self, status: StatusCode) -> Error {
+        let message = format!(
+            "{}: the response (status {}) is not from the key's service; check the address and the \
+             proxy, or try again later",
+            self.description(),
+            status.as_u16()
+        );
+        Error::new(ErrorKind::Unavailable, message).maybe_applied()
     }
 
     /// Returns a body that has only the code of the service's error response.

@@ -57,7 +57,8 @@ fn request(line: &str, target: &str, body: &str) -> Request<Bytes> {
 /// Returns what the service gets for a request, or `None` if the grant denies the request.
 async fn sent(service: KeyService, request: Request<Bytes>) -> Option<AllowedRequest> {
     let sent = Arc::default();
-    let key = RecordingKey { status: 200, body: "{}".to_owned(), sent: Arc::clone(&sent) };
+    let body = json!({ "KeyId": "a", "kid": "a" }).to_string();
+    let key = RecordingKey { status: 200, body, sent: Arc::clone(&sent) };
     let result = granted(service, key).send(&request, Duration::from_secs(5)).await;
 
     let sent = sent.lock().take();
@@ -188,7 +189,7 @@ async fn the_guest_gets_only_known_results_and_error_codes() {
         (AwsKms, 200, json!({ "KeyId": "a", "Echo": "TOKEN" }), json!({ "KeyId": "a" })),
         (AwsKms, 400, signature, json!({ "__type": "InvalidSignatureException" })),
         (AwsKms, 403, json!({ "__type": "Bearer TOKEN" }), json!({ "__type": "" })),
-        (AwsKms, 307, json!("TOKEN"), json!({ "__type": "" })),
+        (AwsKms, 307, json!({ "__type": "Moved" }), json!({ "__type": "Moved" })),
         (AzureKeyVault, 200, json!({ "kid": "a", "tags": "TOKEN" }), json!({ "kid": "a" })),
         (AzureKeyVault, 403, disabled, json!({ "error": { "code": "Forbidden" } })),
     ] {
@@ -201,6 +202,19 @@ async fn the_guest_gets_only_known_results_and_error_codes() {
         assert_eq!(*got.response.body(), wanted.to_string());
         assert!(got.response.headers().is_empty());
         assert_eq!(got.reason.is_some(), status != 200);
+    }
+}
+
+#[tokio::test]
+async fn each_reply_of_a_proxy_is_an_outage() {
+    for (service, line) in [(AwsKms, "POST /"), (AzureKeyVault, "GET /")] {
+        for reply in testkit::reverse_proxy::replies() {
+            let body = reply.body.to_owned();
+            let key = RecordingKey { status: reply.status, body, sent: Arc::default() };
+            let request = request(line, "TrentService.DescribeKey", "{}");
+            let sent = granted(service, key).send(&request, Duration::from_secs(5)).await;
+            assert!(sent.is_err_and(|error| error.retryable), "{reply:?}");
+        }
     }
 }
 

@@ -26,6 +26,8 @@ use super::volume::secret;
 /// The header with which Key Vault asks for a token.
 const CHALLENGE: &str = "www-authenticate: Bearer authorization=\"https://a.vault.test/login\", \
                          resource=\"https://vault.test\"";
+/// A header by which the client recognizes DynamoDB.
+const CHECKSUM: &str = "x-amz-crc32: 0";
 const EXPIRY: &str = "2099-01-01T00:00:00Z";
 
 /// A running server. It closes each connection after one request, and ends with the test program.
@@ -101,14 +103,17 @@ impl State {
         }
         let path = request.split(' ').nth(1).unwrap_or_default();
         let (status, body) = if !is_known || !proves(&request, path, &secret) {
-            (401, json!({"__type": "ExpiredTokenException"}).to_string())
+            let refusal = json!({"__type": "ExpiredTokenException", "error": {"code": "Expired"}});
+            (401, refusal.to_string())
         } else if path.starts_with("/login") {
             (200, login(path, &secret))
         } else {
             self.accepted.fetch_add(1, SeqCst);
             (if path.contains("/leases/") { 404 } else { 200 }, empty_service())
         };
-        let head = format!("{CHALLENGE}\r\nconnection: close\r\ncontent-length: {}", body.len());
+        let length = body.len();
+        let head =
+            format!("{CHALLENGE}\r\n{CHECKSUM}\r\nconnection: close\r\ncontent-length: {length}");
         stream.write_all(format!("HTTP/1.1 {status} -\r\n{head}\r\n\r\n{body}").as_bytes())
     }
 }
@@ -155,7 +160,7 @@ fn login(path: &str, secret: &str) -> String {
     body.to_string()
 }
 
-/// Returns a response that both Consul's and DynamoDB's client take for an empty storage.
+/// Returns a response that the clients of Consul, DynamoDB and Kubernetes take for no data.
 fn empty_service() -> String {
     let key = |name, role| json!({"AttributeName": name, "KeyType": role});
     let attribute = |name| json!({"AttributeName": name, "AttributeType": "S"});
@@ -164,6 +169,10 @@ fn empty_service() -> String {
         "KeySchema": [key("Path", "HASH"), key("Key", "RANGE")],
         "AttributeDefinitions": [attribute("Path"), attribute("Key")],
     });
-    json!({"Results": [], "Errors": null, "Table": table, "Items": [], "Responses": [{}]})
-        .to_string()
+    let body = json!({
+        "Results": [], "Errors": null,
+        "Table": table, "Items": [], "Responses": [{}],
+        "apiVersion": "v1", "kind": "Status", "details": {"kind": "leases"},
+    });
+    body.to_string()
 }
