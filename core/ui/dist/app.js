@@ -10073,7 +10073,11 @@ function BackupsPage() {
         /* @__PURE__ */ a3(Card, { title: "Restore", children: [
           /* @__PURE__ */ a3("p", { class: "muted", children: "A restore replaces all data, including your current token. Inspect the snapshot, then restore it with the CLI." }),
           /* @__PURE__ */ a3(Command, { text: rootCommand("operator snapshot inspect", "backup.snap") }),
-          /* @__PURE__ */ a3(Command, { text: rootCommand("operator snapshot restore", "backup.snap") })
+          /* @__PURE__ */ a3(Command, { text: rootCommand("operator snapshot restore", "backup.snap") }),
+          /* @__PURE__ */ a3("p", { class: "muted", children: "To test another cluster's snapshot, restore it as a test copy, which changes no other systems." }),
+          /* @__PURE__ */ a3(Command, { text: rootCommand("operator snapshot restore", "-force", "-test-copy", "backup.snap") }),
+          /* @__PURE__ */ a3("p", { class: "muted", children: "If that cluster is gone, this one can replace it. It then rotates passwords and revokes leases." }),
+          /* @__PURE__ */ a3(Command, { text: rootCommand("operator snapshot restore", "-force", "-as-original", "backup.snap") })
         ] })
       ]
     }

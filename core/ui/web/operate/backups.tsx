@@ -105,9 +105,13 @@ export function BackupsPage(): VNode {
         </p>
         <Command text={rootCommand("operator snapshot inspect", "backup.snap")} />
         <Command text={rootCommand("operator snapshot restore", "backup.snap")} />
-        <p class="muted">To test another cluster's snapshot, restore it as a test copy, which changes no other systems.</p>
+        <p class="muted">
+          To test another cluster's snapshot, restore it as a test copy, which changes no other systems.
+        </p>
         <Command text={rootCommand("operator snapshot restore", "-force", "-test-copy", "backup.snap")} />
-        <p class="muted">If that cluster is gone, this one can replace it. It then rotates passwords and revokes leases.</p>
+        <p class="muted">
+          If that cluster is gone, this one can replace it. It then rotates passwords and revokes leases.
+        </p>
         <Command text={rootCommand("operator snapshot restore", "-force", "-as-original", "backup.snap")} />
       </Card>
     </Page>
