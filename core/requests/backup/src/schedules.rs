@@ -207,6 +207,9 @@ async fn run_schedule(
     drop(timeout(SEALS_WAIT_MAX, updated.wait_for(|is_done| *is_done)).await);
 
     loop {
+        // A primary can be superseded at any time.
+        active.hold().work_released().await;
+
         let Some(archives) = archives.upgrade() else { return };
         if let Some(kind) = state.due(&archives, &active).await {
             state.attempt(&archives, &active, &name, kind).await;

@@ -17,7 +17,7 @@ use outlined::outlined;
 use pipeline::pause::RequestLock;
 use replication::{
     Kind, Link, Roles,
-    link::{self, DATA_FORMAT, Host, Identity, Links, Stopped},
+    link::{self, DATA_FORMAT, Host, Identity, Links, Stopped, Superseded},
 };
 use supervision::{cluster::leader, facts::state::State, readiness};
 use tokio::{sync::mpsc, time::timeout};
@@ -259,6 +259,18 @@ impl Host for ActiveHost {
 
     fn outage(&self) -> Option<&'static str> {
         self.node.upgrade()?.outages().first().map(|fault| fault.code)
+    }
+
+    fn is_on_hold(&self) -> bool {
+        self.active.hold().reasons().has_flag
+    }
+
+    fn supersede(&self, superseded: Superseded) {
+        self.active.hold().supersede(superseded);
+    }
+
+    fn is_superseded(&self) -> bool {
+        self.active.hold().is_superseded()
     }
 
     async fn has_filter(&self, id: &str) -> Option<bool> {

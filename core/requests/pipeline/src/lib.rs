@@ -5,7 +5,7 @@
 //!
 //! | Stage | Helpers |
 //! |---|---|
-//! | `locate` | `headers` |
+//! | `locate` | `headers`, `superseded` |
 //! | `identify` | `dr_secondary`, `remote` |
 //! | `execute` | `help`, `listing`, `login`, `login_names`, `role`, `wrapping`, `warnings`, `rotation` |
 //! | `commit` | `implied`, `space` |
@@ -44,6 +44,7 @@ pub mod serve;
 mod space;
 pub mod stages;
 pub mod standby;
+mod superseded;
 mod undelivered;
 mod warnings;
 mod wrapping;

@@ -35,6 +35,7 @@ pub async fn answer(
 ) -> Bytes {
     let work = async {
         let _running = requests.try_enter()?;
+        active.hold().check_not_superseded()?;
         carry_out(&active, secondary, &call).await
     };
     let result = catch_panic(work).await;

@@ -16,7 +16,7 @@ use crate::{
     placement::{self, Placement},
     rerun::{Plan, Rerun, Stop},
     stages::{Authorized, Deferred, Identified, Impact, Routed},
-    warnings,
+    superseded, warnings,
 };
 
 /// Wrapper of an activation whose methods choose the behavior for the cluster's role in
@@ -25,10 +25,13 @@ use crate::{
 pub(super) struct Replica<'a>(pub(super) &'a Active);
 
 impl Replica<'_> {
-    /// Refuses what a DR secondary does not serve, and waits for the data of a performance secondary.
+    /// Refuses what a DR secondary or a superseded primary does not serve, and waits for the data of
+    /// a performance secondary.
     pub(super) async fn admit(self, request: &mut Request) -> Result<()> {
         if self.0.roles.is_dr_secondary() {
             dr_secondary::admit(self.0, request)?;
+        } else if self.0.roles.is_enabled() {
+            superseded::admit(self.0, request)?;
         }
         if self.forwards() {
             Box::pin(forward::admit(self.0, request)).await?;

@@ -67,6 +67,10 @@ faults! {
     SECONDARY_INCOMPLETE = Outage "secondary-incomplete"
         ("this performance secondary is copying the data of its primary")
         => "\"strongroom operator replication status\" shows the progress";
+    SUPERSEDED = Outage "superseded"
+        ("a secondary was promoted while this primary was away, so this cluster serves no clients")
+        => "run \"strongroom operator replication demote\", or \"strongroom operator hold release\" \
+            if this cluster must stay the primary";
     RELAY = Outage "relay" ("this cluster has moved, and cannot reach its new nodes")
         => "send the requests to them, or run \"strongroom operator replication status\" here";
     NEW_CLUSTER = Outage "new-cluster" ("this cluster has moved, and its new nodes refuse requests")

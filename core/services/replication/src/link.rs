@@ -4,6 +4,7 @@
 //! (`register`). Both clusters keep the link in their `records`, which the endpoints change
 //! (`manage`). The secondary looks for the primary's active node (`search`) and stays connected
 //! (`follow`). The primary answers its greeting (`accept`, `standing`) and serves it (`session`).
+//! A primary learns of `promotions` when it `ask`s its secondaries, or when they `announce` them.
 //! A cluster that has moved opens a second connection, for the requests of its clients (`relay`).
 //!
 //! The *epoch* is a number that increases with each promotion. A *move* is a planned switch of
@@ -21,6 +22,7 @@ mod limits;
 mod manage;
 mod messages;
 mod profile;
+mod promotions;
 mod readiness;
 mod records;
 mod register;
@@ -47,10 +49,12 @@ use serde::{Deserialize, Serialize};
 pub use self::{
     accept::{answer_as_standby, answer_when_sealed},
     addresses::{ADDRESSES_MAX, parse_address},
+    announce::PROMOTION_ASKING_MAX,
     ask::Answer,
     formats::{DATA_FORMAT, Reader},
     manage::{IssuedToken, TokenRequest},
     profile::{ClusterSize, DifferenceKind, Failure, ProbeRequest, Profile},
+    promotions::Superseded,
     register::Registration,
     relay::{RelayPermit, is_relay},
     release::check_release,
@@ -191,6 +195,19 @@ pub trait Host: Send + Sync {
     /// Returns the code of a condition for which this cluster refuses nearly all clients.
     fn outage(&self) -> Option<&'static str> {
         None
+    }
+
+    /// Reports whether an operator has started this cluster on hold, as for a drill.
+    fn is_on_hold(&self) -> bool {
+        false
+    }
+
+    /// Stops serving clients, because another cluster has replaced this primary.
+    fn supersede(&self, _superseded: Superseded) {}
+
+    /// Reports whether this primary serves no clients, because another cluster has replaced it.
+    fn is_superseded(&self) -> bool {
+        false
     }
 
     /// Reports whether this primary has a path filter for a performance secondary, if it can tell.

@@ -1,16 +1,19 @@
 //! The hold of an activation: the reasons why it must not act on other systems as the original would.
 //!
-//! The reasons are set before the activation serves requests. Afterwards a hold can only end.
+//! The reasons are set before the activation serves requests. Afterwards a hold can only end, unless
+//! a primary learns that it is `superseded`.
 
 use std::time::Duration;
 
 use logical::{Error, Result};
 use mount::Mount;
+use replication::link::Superseded;
 use tokio::{sync::watch, time::timeout};
 
 pub use self::undo_window::UndoWindow;
 
 pub(crate) mod recovered;
+mod superseded;
 pub(crate) mod undo_window;
 
 const RELEASE: &str = "\"strongroom operator hold release\"";
@@ -29,12 +32,12 @@ pub enum Restored {
     TestCopy,
 }
 
-/// What a primary knows about other primaries among its DR secondaries.
+/// What a primary knows about other primaries among its secondaries.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub enum Succession {
     /// This cluster was just promoted, and briefly waits for the answer of its former primary.
     JustPromoted,
-    /// Not all DR secondaries have answered yet.
+    /// Not all secondaries have answered yet.
     Unknown,
     /// The secondary with this ID is a primary now.
     Promoted(String),
@@ -52,6 +55,8 @@ pub struct Reasons {
     /// Set while another cluster may be a primary too. Clients still get new credentials, because
     /// the promotion may be a drill.
     pub succession: Option<Succession>,
+    /// Set if this primary was away during a promotion. It then serves no clients.
+    pub superseded: Option<Superseded>,
     /// Set after a restore. It delays only the expiry of restored leases and scheduled rotation.
     pub undo_window: Option<UndoWindow>,
 }
@@ -66,7 +71,9 @@ pub struct Hold {
 impl Reasons {
     /// Reports whether not even a request may change another system.
     pub fn holds_requests(&self) -> bool {
-        self.has_flag || self.restored.is_some_and(Restored::holds_work)
+        self.has_flag
+            || self.superseded.is_some()
+            || self.restored.is_some_and(Restored::holds_work)
     }
 
     /// Reports whether the external plugins of auth methods must not run. They do run in an
@@ -95,7 +102,10 @@ impl Reasons {
                 "the server was started with -hold, so it changes no other systems; run {RELEASE}"
             ));
         }
-        sentences.extend(self.succession.as_ref().and_then(Succession::sentence));
+        match &self.superseded {
+            Some(found) => sentences.push(superseded::sentence(found)),
+            None => sentences.extend(self.succession.as_ref().and_then(Succession::sentence)),
+        }
         sentences
     }
 
@@ -135,7 +145,7 @@ impl Succession {
         match self {
             Self::JustPromoted => None,
             Self::Unknown => Some(
-                "background work on other systems waits until the DR secondaries have said whether \
+                "background work on other systems waits until the secondaries have said whether \
                  they were promoted"
                     .to_owned(),
             ),
@@ -145,7 +155,7 @@ impl Succession {
                  {id}, or run {RELEASE}"
             )),
             Self::Promoted(id) => Some(format!(
-                "the DR secondary {id} was promoted, so this cluster holds its background work on \
+                "the secondary {id} was promoted, so this cluster holds its background work on \
                  other systems; demote one of them, or run {RELEASE} if this is a drill"
             )),
         }

@@ -156,6 +156,9 @@ async fn expire(active: Arc<Active>, namespace: Arc<NamespaceState>, id: LeaseId
     let attempts = async {
         let mut backoff = Backoff::new(PAUSE_MIN, PAUSE_MAX);
         loop {
+            // This primary may have been superseded since the lease was queued.
+            active.hold().work_released().await;
+
             let error = match expire_unless_delayed(&active, &namespace, &id).await {
                 Ok(expiry) => return expiry,
                 Err(error) => error.with_cause(),

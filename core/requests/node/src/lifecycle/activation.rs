@@ -116,7 +116,7 @@ impl Node {
         let active = Arc::new(active);
 
         // The reasons for a hold must be known before the activation does any work.
-        hold::begin(&self.facts, &self.archives, &active).await?;
+        hold::begin(self, &active).await?;
         Box::pin(active.load_format(&self.facts.storage)).await?;
         active.namespaces.shared.active.get_or_init(|| Arc::downgrade(&active));
         activation::performance::start(&active).await?;

@@ -2,8 +2,8 @@
 //!
 //! The hold keeps a copy of a cluster from acting as the original, and it keeps a restore undoable.
 //! Its reasons are a restored copy, the server's flag `-hold`, and the undo window after a restore.
-//! A DR primary also holds its work until it knows that no other cluster is the primary
-//! (`Succession`).
+//! A primary also holds its work until it knows that no other cluster is the primary (`Succession`).
+//! If it was away during a promotion, it is superseded, and also rejects its clients.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -28,7 +28,7 @@ use logical::{Error, Result, View};
 use mount::TransactionView;
 use replication::{
     Kind, Role,
-    link::{Answer, Links},
+    link::{Answer, Links, PROMOTION_ASKING_MAX},
 };
 use supervision::facts::{Facts, HoldFlag};
 use tokio::time::{Instant, sleep, timeout_at};
@@ -38,15 +38,13 @@ use crate::Node;
 /// Storage key of the time at which an operator last released the hold. Other nodes read it, and
 /// then drop their own flag `-hold`.
 const RELEASED: &str = "core/hold-released";
-/// Time for which a primary waits for silent DR secondaries. Unit tests use a shorter time.
+/// Time for which a primary waits for silent secondaries. Unit tests use a shorter time.
 pub(crate) const ASKING_MAX: Duration = Duration::from_secs(if cfg!(test) { 2 } else { 15 });
-/// Time for which a cluster that was just promoted repeats its question to a silent former primary.
-const PROMOTION_ASKING_MAX: Duration = Duration::from_secs(1);
 /// Time that a question has for its reply. A slow primary must not count as a lost one.
 const REPLY_MAX: Duration = Duration::from_secs(if cfg!(test) { 3 } else { 15 });
 /// Silence after which a former primary that has answered counts as stopped. A failover is shorter.
 const SILENCE_MAX: Duration = ASKING_MAX.saturating_mul(4);
-/// Pause between two questions to the DR secondaries.
+/// Pause between two questions to the secondaries.
 const ASKING_PAUSE: Duration = Duration::from_millis(250);
 /// Pause between two questions after the first has shown another primary.
 const WATCHING_PAUSE: Duration = Duration::from_secs(2);
@@ -60,16 +58,19 @@ enum Release {
     FlagAndCopy,
 }
 
-/// What a DR primary has learned from the clusters that could be primaries too.
+/// Another cluster, by the kind of its link and its ID.
+type Peer = (Kind, String);
+
+/// What a primary has learned from the clusters that could be primaries too.
 struct Inquiry {
     began: Instant,
     asked: Asked,
-    /// IDs of the clusters that must be asked again.
-    to_ask: Vec<String>,
-    /// IDs of the secondaries that have answered as promoted.
-    promoted: BTreeSet<String>,
-    /// Time at which each former primary has last answered as a primary.
-    not_demoted: BTreeMap<String, Instant>,
+    /// The clusters that must be asked again.
+    to_ask: Vec<Peer>,
+    /// The secondaries that have answered as promoted.
+    promoted: BTreeSet<Peer>,
+    /// Time at which each former DR primary has last answered as a primary.
+    not_demoted: BTreeMap<Peer, Instant>,
 }
 
 /// The clusters that an [`Inquiry`] asks.
@@ -86,7 +87,9 @@ fn is_released(flag: HoldFlag, stored: &[u8], now: Timestamp) -> bool {
 }
 
 /// Finds the reasons for a hold, before an activation does any work.
-pub(crate) async fn begin(facts: &Facts, archives: &Archives, active: &Active) -> Result<()> {
+pub(crate) async fn begin(node: &Node, active: &Arc<Active>) -> Result<()> {
+    let Node { facts, archives, replication, .. } = node;
+    let superseded = replication.links(active).superseded().await?;
     let restored = find_restored(archives, active).await?;
     let has_flag = has_hold_flag(facts, active).await?;
     let undo_window = archives.load_undo_window(active).await?;
@@ -94,15 +97,17 @@ pub(crate) async fn begin(facts: &Facts, archives: &Archives, active: &Active) -
         tracing::info!("{}", sys::undo_window_reason(window.end));
     }
 
-    let mut reasons = Reasons { restored, has_flag, succession: None, undo_window };
+    let mut reasons = Reasons { restored, has_flag, succession: None, superseded, undo_window };
     for reason in reasons.sentences() {
         tracing::warn!("{reason}");
     }
 
     // A DR primary with an unfinished change of role is being promoted. It has the latest epoch, so
     // it asks only its former primary.
-    let is_just_promoted = Role::read(&active.begin(), Kind::Dr).await?.unfinished.is_some();
-    if active.roles.is_primary(Kind::Dr) && restored.is_none() {
+    let is_just_promoted = active.roles.is_primary(Kind::Dr)
+        && Role::read(&active.begin(), Kind::Dr).await?.unfinished.is_some();
+    let is_primary = Kind::ALL.into_iter().any(|kind| active.roles.is_primary(kind));
+    if is_primary && restored.is_none() {
         reasons.succession =
             Some(if is_just_promoted { Succession::JustPromoted } else { Succession::Unknown });
     }
@@ -165,13 +170,17 @@ pub(crate) async fn follow_release(facts: &Facts, barrier: &Barrier) {
 }
 
 /// Ends the hold for all its reasons.
-pub(crate) async fn release(facts: &Facts, active: &Active) -> Result<()> {
+pub(crate) async fn release(facts: &Facts, active: &Active, links: &Links) -> Result<()> {
     active.release_mounts().await?;
     end_undo_window(active).await?;
     store_release(active, Release::FlagAndCopy).await?;
+    if active.hold().is_superseded() {
+        links.accept_promotions().await?;
+    }
     *facts.hold_flag.lock() = None;
 
     let before = active.hold().release();
+    active.resume_held_intents();
     if !before.sentences().is_empty() {
         tracing::info!("an operator has released the hold on work and links");
     }
@@ -225,7 +234,7 @@ async fn store_release(active: &Active, release: Release) -> Result<()> {
     active.commit(transaction).await
 }
 
-/// Asks the DR secondaries if that is necessary, and queues the held intents when the hold ends.
+/// Asks the secondaries if that is necessary, and queues the held intents if that ends the hold.
 pub(crate) async fn run(active: Arc<Active>, node: Weak<Node>) -> Result<StepResult> {
     let links = crate::links::of(&active, node);
     tokio::select! {
@@ -241,7 +250,7 @@ pub(crate) async fn run(active: Arc<Active>, node: Weak<Node>) -> Result<StepRes
 
 /// Asks the other clusters until none of them can be a second primary.
 ///
-/// A DR secondary must answer that it follows, or be silent for [`ASKING_MAX`]. Once it has
+/// A secondary must answer that it follows, or be silent for [`ASKING_MAX`]. Once it has
 /// answered as promoted, silence is not enough. A former primary that has answered as a primary
 /// must be demoted, or be silent for [`SILENCE_MAX`].
 async fn ask_secondaries(active: &Active, links: &Links) -> Result<()> {
@@ -273,32 +282,39 @@ impl Inquiry {
         };
 
         let to_ask = match asked {
-            Asked::FormerPrimary => Vec::from_iter(links.former_primary().await?),
-            Asked::Secondaries => links.secondary_ids(Kind::Dr).await?,
+            Asked::FormerPrimary => {
+                Vec::from_iter(links.former_primary().await?.map(|id| (Kind::Dr, id)))
+            }
+            Asked::Secondaries => links.possible_successors().await?,
         };
         Ok(Self { began, asked, to_ask, promoted: BTreeSet::new(), not_demoted: BTreeMap::new() })
     }
 
     /// Asks the remaining clusters concurrently, and records their answers.
     async fn ask_once(&mut self, links: &Links) -> Result<()> {
-        let questions: Vec<_> =
-            self.to_ask.iter().map(|id| links.ask_secondary(id, REPLY_MAX)).collect();
+        let questions: Vec<_> = self
+            .to_ask
+            .iter()
+            .map(|(kind, id)| links.ask_secondary(*kind, id, REPLY_MAX))
+            .collect();
         let answers = try_join_all(questions).await?;
 
-        for (id, answer) in std::mem::take(&mut self.to_ask).into_iter().zip(answers) {
+        for (peer, answer) in std::mem::take(&mut self.to_ask).into_iter().zip(answers) {
             match answer {
-                Answer::Follows => {
-                    self.promoted.remove(&id);
+                Answer::NotDemoted if peer.0 == Kind::Dr => {
+                    self.not_demoted.insert(peer.clone(), Instant::now());
+                    self.to_ask.push(peer);
                 }
-                Answer::Silent if self.has_waited_enough_for(&id) => self.log_silence(&id),
-                Answer::Silent => self.to_ask.push(id),
-                Answer::NotDemoted => {
-                    self.not_demoted.insert(id.clone(), Instant::now());
-                    self.to_ask.push(id);
+                // A promoted performance secondary has leases of its own, so its work never waits
+                // for its former primary.
+                Answer::Follows | Answer::NotDemoted => {
+                    self.promoted.remove(&peer);
                 }
+                Answer::Silent if self.has_waited_enough_for(&peer) => self.log_silence(&peer),
+                Answer::Silent => self.to_ask.push(peer),
                 Answer::Promoted => {
-                    self.promoted.insert(id.clone());
-                    self.to_ask.push(id);
+                    self.promoted.insert(peer.clone());
+                    self.to_ask.push(peer);
                 }
             }
         }
@@ -306,12 +322,12 @@ impl Inquiry {
     }
 
     /// Reports whether the work no longer waits for a silent cluster.
-    fn has_waited_enough_for(&self, id: &str) -> bool {
-        if self.promoted.contains(id) {
+    fn has_waited_enough_for(&self, peer: &Peer) -> bool {
+        if self.promoted.contains(peer) {
             return false;
         }
 
-        let deadline = match (self.not_demoted.get(id), self.asked) {
+        let deadline = match (self.not_demoted.get(peer), self.asked) {
             (Some(last_answer), _) => *last_answer + SILENCE_MAX,
             (None, Asked::FormerPrimary) => self.began + PROMOTION_ASKING_MAX,
             (None, Asked::Secondaries) => self.began + ASKING_MAX,
@@ -319,13 +335,14 @@ impl Inquiry {
         Instant::now() > deadline
     }
 
-    fn log_silence(&self, id: &str) {
-        if self.asked == Asked::FormerPrimary || self.not_demoted.contains_key(id) {
+    fn log_silence(&self, peer: &Peer) {
+        let (kind, id) = peer;
+        if self.asked == Asked::FormerPrimary || self.not_demoted.contains_key(peer) {
             tracing::info!(id, "the former primary is silent, so no work waits for it");
         } else {
             tracing::warn!(
-                id,
-                "a DR secondary has not said within {ASKING_MAX:?} whether it was promoted, \
+                %kind, id,
+                "a secondary has not said within {ASKING_MAX:?} whether it was promoted, \
                  so this primary does not wait for it; check that secondary"
             );
         }
@@ -333,11 +350,11 @@ impl Inquiry {
 
     /// Returns a cluster that has answered as a primary, and for which the work still waits.
     fn rival(&self) -> Option<Succession> {
-        if let Some(id) = self.promoted.first() {
+        if let Some((_, id)) = self.promoted.first() {
             return Some(Succession::Promoted(id.clone()));
         }
 
-        let id = self.to_ask.iter().find(|id| self.not_demoted.contains_key(*id))?;
+        let (_, id) = self.to_ask.iter().find(|peer| self.not_demoted.contains_key(*peer))?;
         Some(Succession::NotDemoted(id.clone()))
     }
 }

@@ -43,6 +43,8 @@ const NAMES: &[&str] = &[
     "core/hold",
     backup::undo::window::UNDO_WINDOW_MARKER,
     backup::undo::window::UNDO_WINDOW_END,
+    "core/replication/private/dr/promotions",
+    "core/replication/private/performance/promotions",
     "core/replication/local/filtered/",
     "core/replication/performance/departures/",
     "core/replication/local/dr/handover",

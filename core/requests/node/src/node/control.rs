@@ -104,7 +104,7 @@ impl Control for NodeControl {
     async fn release_hold(&self) -> Result<()> {
         let node = self.node()?;
         let active = self.active()?;
-        hold::release(&node.facts, &active).await
+        hold::release(&node.facts, &active, &node.replication.links(&active)).await
     }
 
     async fn rotate_batch_key(&self, root: &dyn View) -> Result<()> {

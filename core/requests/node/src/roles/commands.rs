@@ -95,6 +95,9 @@ impl<'a> Command<'a> {
 
     async fn disable_primary(&self) -> Result<()> {
         self.require_mode(Mode::Primary)?;
+        // Without replication, the cluster would serve its outdated data again.
+        self.active.hold().check_not_superseded()?;
+
         self.links.disable(&TransactionView(self.transaction), self.kind).await?;
         self.change_to(&Role::default()).await
     }

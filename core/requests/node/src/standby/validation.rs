@@ -66,6 +66,9 @@ pub(crate) async fn answer(facts: &Facts, message: &[u8]) -> Result<Bytes> {
         }
     };
 
+    // The standby then forwards all reads, and this node rejects them.
+    active.hold().check_not_superseded()?;
+
     // The lease must still be valid after the keys were collected. Then no other node has
     // committed anything that they lack.
     let answer = active.if_still_active(Ok(Answer { changes, now: active.clock.now() })).await?;

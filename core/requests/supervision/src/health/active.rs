@@ -27,6 +27,7 @@ pub(super) fn outages(active: &Active) -> Vec<Fault> {
         (Fault::AUDIT, active.audit.health().refuses_requests),
         (Fault::DAMAGED_RATE_LIMIT, quotas.check_undamaged(Kind::RateLimit).is_err()),
         (Fault::SECONDARY_INCOMPLETE, is_incomplete),
+        (Fault::SUPERSEDED, active.hold().is_superseded()),
         (Fault::RELAY, health.cannot_relay()),
         (Fault::NEW_CLUSTER, health.primary_has_outage()),
     ];

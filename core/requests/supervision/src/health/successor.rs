@@ -126,7 +126,7 @@ fn outage(facts: &Facts) -> Option<Fault> {
     }
 
     faults.retain(|fault| match *fault {
-        Fault::DAMAGED_RATE_LIMIT | Fault::SECONDARY_INCOMPLETE => false,
+        Fault::DAMAGED_RATE_LIMIT | Fault::SECONDARY_INCOMPLETE | Fault::SUPERSEDED => false,
         Fault::NEW_CLUSTER | Fault::STORAGE_COPY => false,
         Fault::STATE_NOT_LOADED => facts.checks.lock().has_failed_reload,
         // A promotion is replacing the state, and may end the outage.

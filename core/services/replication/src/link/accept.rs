@@ -17,7 +17,7 @@ use crate::{
         Kind, Links,
         addresses::{is_id, printable},
         messages::{self, Greeting, PROTOCOL, Reply, Version},
-        records::{LinkSecret, Member, Records},
+        records::{LinkSecret, Member, Records, Side},
         session::{Session, Welcomed},
         standing::Standing,
         state::Topic,
@@ -143,6 +143,10 @@ impl Links {
             records.as_ref().and_then(|records| find_proven_member(records, greeting, request));
         let standing = self.standing(greeting.kind, records.as_ref()).await?;
 
+        if let Some(secret) = records.as_ref().and_then(|it| own_primary(it, greeting, request)) {
+            return Ok(Verdict { reply: Reply::Secondary(Vec::new()), secret: Some(secret) });
+        }
+
         let (Some(records), Some(found), Some(standing)) = (&records, found, &standing) else {
             let reply =
                 self.reply_to_stranger(request, greeting, records.as_ref(), standing.as_ref());
@@ -201,6 +205,11 @@ impl Links {
         primary: PrimaryState,
     ) -> Reply {
         let Greeting { kind, id, .. } = greeting;
+        // The verdict on a promotion is stored before the promoted cluster gets its reply.
+        if primary == PrimaryState::Acting && found.secret == found.member.secret {
+            self.note_greeting(greeting, records.own.epoch).await;
+        }
+
         let reply = match self.refusal_of_member(greeting, found, primary) {
             Some(refusal) => refusal,
             None => Reply::Welcome(self.describe(records, id, primary).await),
@@ -309,6 +318,19 @@ fn find_proven_member<'a>(
     let mut secrets = [&member.secret].into_iter().chain(&member.spent);
     let secret = secrets.find(|secret| request.proves(&secret.0))?;
     Some(Proven { member, secret: secret.clone() })
+}
+
+/// Returns the secret of the link if the client is the primary of this performance secondary, and
+/// has proved that secret. Such a secondary has no table of members.
+fn own_primary(
+    records: &Records,
+    greeting: &Greeting,
+    request: &LinkRequest,
+) -> Option<LinkSecret> {
+    let Records { kind, own, .. } = records;
+    let follows = *kind == Kind::Performance && own.side == Side::Secondary;
+    let is_proven = follows && own.primary_id == greeting.id && request.proves(&own.secret.0);
+    is_proven.then(|| own.secret.clone())
 }
 
 /// Sends a reply and drops the connection. With a `secret`, the client can verify the reply.

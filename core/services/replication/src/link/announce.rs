@@ -1,33 +1,39 @@
 //! The worker of a promoted cluster: it tells the former primary of the new epoch.
 //!
-//! Both clusters then warn while both accept writes. Neither stops, because the promotion may be a
-//! drill.
+//! Both clusters then warn until one is demoted. The former primary keeps serving only if it answers
+//! the first greeting (`promotions.rs`).
 
-use std::time::Duration;
+use std::{sync::atomic::Ordering::SeqCst, time::Duration};
 
-use tokio::time::sleep;
+use tokio::time::{Instant, sleep};
 
 use crate::link::{
     Kind, Links,
-    messages::Greeting,
     records::Records,
     search::{Demands, Search},
 };
 
 const PERIOD: Duration = Duration::from_secs(5);
+/// Time for which a cluster that was just promoted repeats its greeting to a silent former primary.
+pub const PROMOTION_ASKING_MAX: Duration = Duration::from_secs(1);
 
 impl Links {
     /// Greets the former primary whenever it is not connected as a secondary. Returns once there is
     /// no former primary.
     pub(super) async fn announce(&self, kind: Kind) {
+        let is_just_promoted = &self.state.of(kind).is_just_promoted;
         loop {
-            match self.read(kind).await {
-                Ok(Some(records)) if records.members.contains_key(&records.own.primary_id) => {
-                    self.check_former_primary(&records).await;
+            // Other log lines report a storage that fails.
+            if let Ok(records) = self.read(kind).await {
+                let records = records.filter(|it| it.members.contains_key(&it.own.primary_id));
+                if let Some(records) = &records {
+                    self.check_former_primary(records).await;
                 }
-                Ok(_) => return,
-                // Other log lines report a storage that fails.
-                Err(_) => {}
+
+                is_just_promoted.store(false, SeqCst);
+                if records.is_none() {
+                    return;
+                }
             }
             sleep(PERIOD).await;
         }
@@ -41,12 +47,20 @@ impl Links {
             return;
         }
 
-        let greeting = Greeting::new(self.host.identity(), *kind, &own.id, own.epoch);
         // The greeting carries the new epoch, so the former primary raises its own warning.
-        let mut search = Search::new(greeting, Demands::default());
+        let mut search = Search::new(self.greeting_of_primary(*kind, own), Demands::default());
         search.add(&own.primary_addresses(), &own.secret);
 
-        match search.next().await {
+        let began = Instant::now();
+        let mut result = search.next().await;
+        while result.is_err()
+            && state.is_just_promoted.load(SeqCst)
+            && began.elapsed() < PROMOTION_ASKING_MAX
+        {
+            result = search.next().await;
+        }
+
+        match result {
             Ok(found) if !found.primary.is_demoted => {
                 let warning = format!(
                     "the cluster {} at {} is a primary too, and the changes of two primaries are \

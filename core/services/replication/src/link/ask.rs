@@ -1,6 +1,6 @@
-//! Lets a primary ask its DR secondaries whether one of them acts as a primary too.
+//! Lets a primary ask its secondaries whether one of them acts as a primary too.
 
-use std::time::Duration;
+use std::{sync::atomic::Ordering::SeqCst, time::Duration};
 
 use cluster::link::LinkReply;
 use futures_util::{StreamExt, stream::FuturesUnordered};
@@ -10,24 +10,36 @@ use tokio::time::{sleep, timeout};
 use crate::link::{
     Kind, Links,
     addresses::host_port,
-    messages::{self, Greeting, Reply},
-    records::{Member, Own},
+    messages::{self, Primary, Promotion, Reply},
+    records::{LinkSecret, Member, Records},
 };
 
 /// Time after which a question is repeated while some node has not replied.
 const REPEAT: Duration = Duration::from_secs(2);
 
-/// What a DR secondary says about its role.
+/// What a secondary says about its role.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub enum Answer {
-    /// The secondary is not the primary of another epoch.
+    /// The secondary does not serve as the primary of another epoch.
     Follows,
     /// The secondary is the primary of a later epoch.
     Promoted,
-    /// The secondary is still the primary of an earlier epoch.
+    /// The secondary still serves as the primary of an earlier epoch.
     NotDemoted,
     /// No active node of the secondary has answered.
     Silent,
+}
+
+/// An [`Answer`], with the promotion that a promoted secondary has named.
+pub(super) struct Heard {
+    pub(super) answer: Answer,
+    promotion: Option<Promotion>,
+}
+
+impl From<Answer> for Heard {
+    fn from(answer: Answer) -> Self {
+        Self { answer, promotion: None }
+    }
 }
 
 impl Links {
@@ -36,77 +48,115 @@ impl Links {
         Ok(self.read(Kind::Dr).await?.map(|it| it.own.primary_id).filter(|id| !id.is_empty()))
     }
 
-    /// Asks the nodes of the DR secondary `id`, and waits at most for the time `limit`. A removed
-    /// secondary counts as following.
-    pub async fn ask_secondary(&self, id: &str, limit: Duration) -> Result<Answer> {
-        // While one address hangs, the node at another may become active.
-        tokio::select! {
-            answer = self.ask_once(id, limit) => answer,
-            answer = self.ask_repeatedly(id, limit) => answer,
+    /// Returns the kind and the ID of each secondary that may have been promoted after this cluster.
+    pub async fn possible_successors(&self) -> Result<Vec<(Kind, String)>> {
+        let mut all = Vec::new();
+        for kind in Kind::ALL.into_iter().filter(|kind| self.host.roles().is_primary(*kind)) {
+            if !self.state.of(kind).is_just_promoted.load(SeqCst) {
+                all.extend(self.secondary_ids(kind).await?.into_iter().map(|id| (kind, id)));
+            }
         }
+        Ok(all)
+    }
+
+    /// Asks the nodes of the secondary `id`, and waits at most for the time `limit`. A removed
+    /// secondary counts as following. The answer may supersede this primary.
+    pub async fn ask_secondary(&self, kind: Kind, id: &str, limit: Duration) -> Result<Answer> {
+        // While one address hangs, the node at another may become active.
+        let heard = tokio::select! {
+            heard = self.ask_once(kind, id, limit) => heard?,
+            heard = self.ask_repeatedly(kind, id, limit) => heard?,
+        };
+
+        if let Some(promotion) = &heard.promotion {
+            self.note_promotion(kind, id, promotion).await;
+        } else if heard.answer == Answer::Follows {
+            self.note_follower(kind, id);
+        }
+        Ok(heard.answer)
     }
 
     /// Starts another question after each [`REPEAT`], until one has an answer or an error.
-    async fn ask_repeatedly(&self, id: &str, limit: Duration) -> Result<Answer> {
+    async fn ask_repeatedly(&self, kind: Kind, id: &str, limit: Duration) -> Result<Heard> {
         let mut questions = FuturesUnordered::new();
         loop {
             tokio::select! {
-                () = sleep(REPEAT) => questions.push(self.ask_once(id, limit)),
-                Some(answer) = questions.next() => if !matches!(answer, Ok(Answer::Silent)) {
-                    return answer;
-                },
+                () = sleep(REPEAT) => questions.push(self.ask_once(kind, id, limit)),
+                Some(heard) = questions.next() => {
+                    if !matches!(heard, Ok(Heard { answer: Answer::Silent, .. })) {
+                        return heard;
+                    }
+                }
             }
         }
     }
 
     /// Asks the secondary once. A secondary that was removed or that receives data needs no
     /// question.
-    async fn ask_once(&self, id: &str, limit: Duration) -> Result<Answer> {
-        let Some(records) = self.read(Kind::Dr).await? else { return Ok(Answer::Follows) };
-        let Some(member) = records.members.get(id) else { return Ok(Answer::Follows) };
-        if self.state.of(Kind::Dr).is_connected(id) {
-            return Ok(Answer::Follows);
+    async fn ask_once(&self, kind: Kind, id: &str, limit: Duration) -> Result<Heard> {
+        let Some(records) = self.read(kind).await? else { return Ok(Answer::Follows.into()) };
+        let Some(member) = records.members.get(id) else { return Ok(Answer::Follows.into()) };
+        if self.state.of(kind).is_connected(id) {
+            return Ok(Answer::Follows.into());
         }
 
-        Ok(self.ask_nodes(&records.own, member, limit).await)
+        Ok(self.ask_nodes(&records, member, limit).await)
     }
 
-    /// Asks all nodes of a DR secondary, and returns the answer of the active one.
-    pub(super) async fn ask_nodes(&self, own: &Own, member: &Member, limit: Duration) -> Answer {
-        let greeting = Greeting::new(self.host.identity(), Kind::Dr, &own.id, own.epoch);
-        let greeting = messages::encode(&greeting);
+    /// Asks all nodes of a secondary, and returns the answer of the active one.
+    pub(super) async fn ask_nodes(
+        &self,
+        records: &Records,
+        member: &Member,
+        limit: Duration,
+    ) -> Heard {
+        let Records { kind, own, .. } = records;
+        let greeting = messages::encode(&self.greeting_of_primary(*kind, own));
+        // A DR secondary has the table that lists this cluster. A performance secondary knows only
+        // the secret of its own link.
+        let secret = if *kind == Kind::Dr { &own.secret } else { &member.secret };
 
-        let mut answers = FuturesUnordered::new();
+        let mut replies = FuturesUnordered::new();
         for address in &member.addresses {
-            answers.push(ask_node(address, own, &greeting, limit));
+            replies.push(greet(address, secret, &greeting, limit));
         }
 
-        while let Some(answer) = answers.next().await {
-            if answer != Answer::Silent {
-                return answer;
+        while let Some(reply) = replies.next().await {
+            match reply {
+                Some(Reply::Welcome(primary)) => return compare_epochs(primary, own.epoch),
+                Some(Reply::Secondary(_)) => return Answer::Follows.into(),
+                // The node is sealed, is a standby, or refuses the greeting.
+                Some(_) | None => {}
             }
         }
-        Answer::Silent
+        Answer::Silent.into()
     }
 }
 
-/// Greets one node as a secondary would. Only a cluster that sends data replies with a welcome. A
-/// node that is sealed, is a standby, or refuses the greeting counts as [`Answer::Silent`].
-async fn ask_node(address: &str, own: &Own, greeting: &[u8], limit: Duration) -> Answer {
-    let reply = cluster::link::connect(host_port(address), &own.secret.0, greeting, limit);
+/// Greets one node as a secondary would, and returns its reply if that proves the secret.
+async fn greet(
+    address: &str,
+    secret: &LinkSecret,
+    greeting: &[u8],
+    limit: Duration,
+) -> Option<Reply> {
+    let reply = cluster::link::connect(host_port(address), &secret.0, greeting, limit);
     // The limit of the connection does not include the DNS lookup.
     let reply = timeout(limit, reply).await;
 
     // Anybody could send a reply without the proof of the secret.
-    let Ok(Ok(LinkReply::Proven(reply, _))) = reply else { return Answer::Silent };
-    match messages::decode(&reply) {
-        Some(Reply::Welcome(primary)) if !primary.is_demoted && primary.epoch > own.epoch => {
-            Answer::Promoted
-        }
-        Some(Reply::Welcome(primary)) if !primary.is_demoted && primary.epoch < own.epoch => {
-            Answer::NotDemoted
-        }
-        Some(Reply::Welcome(_) | Reply::Secondary(_)) => Answer::Follows,
-        _ => Answer::Silent,
+    let Ok(Ok(LinkReply::Proven(reply, _))) = reply else { return None };
+    messages::decode(&reply)
+}
+
+/// Returns the answer of a cluster that has sent a welcome, as only a cluster that sends data does.
+fn compare_epochs(other: Primary, own_epoch: u64) -> Heard {
+    let Primary { id, epoch, is_demoted, is_superseded, promotion, .. } = other;
+    if !is_demoted && epoch > own_epoch {
+        let promotion = promotion.unwrap_or_else(|| Promotion::unnamed(&id, epoch));
+        return Heard { answer: Answer::Promoted, promotion: Some(promotion) };
     }
+
+    let serves = !is_demoted && !is_superseded;
+    Heard::from(if serves && epoch < own_epoch { Answer::NotDemoted } else { Answer::Follows })
 }

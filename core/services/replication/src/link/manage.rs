@@ -3,7 +3,11 @@
 //! Each function works in the caller's transaction, on the view of the whole storage. It may run again
 //! after a conflict.
 
-use std::{collections::BTreeMap, sync::Arc, time::Duration};
+use std::{
+    collections::BTreeMap,
+    sync::{Arc, atomic::Ordering},
+    time::Duration,
+};
 
 use crypto::Secret;
 use jiff::Timestamp;
@@ -226,6 +230,10 @@ impl Links {
         if kind == Kind::Dr {
             take_over_performance_link(view, own).await?;
         }
+
+        let state = Arc::clone(&self.state);
+        let note = move || state.of(kind).is_just_promoted.store(true, Ordering::SeqCst);
+        view.on_commit(Box::new(note));
         records.write(view, Some(&before))
     }
 

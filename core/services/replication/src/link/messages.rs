@@ -43,6 +43,18 @@ pub(super) struct Greeting {
     /// Whether the connection carries the requests of clients instead of data.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(super) relays: bool,
+    /// Set if the client is a primary.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) promotion: Option<Promotion>,
+}
+
+/// What a primary says about the promotion that has begun its epoch.
+#[derive(Clone, Deserialize, Serialize)]
+pub(super) struct Promotion {
+    /// Random ID. The epoch is not unique, because a cluster returns to a lower one after a drill.
+    pub(super) id: String,
+    /// Whether the former primary still answers in time to count as running.
+    pub(super) is_recent: bool,
 }
 
 /// The reply to a greeting.
@@ -94,6 +106,11 @@ pub(super) struct Primary {
     /// Code of the condition for which the primary refuses nearly all clients.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) outage: Option<String>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) promotion: Option<Promotion>,
+    /// Whether the primary serves no clients, because it was away during a promotion.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(super) is_superseded: bool,
 }
 
 /// What a secondary says about itself.
@@ -127,7 +144,15 @@ impl Greeting {
             cluster_id,
             epoch,
             relays: false,
+            promotion: None,
         }
+    }
+}
+
+impl Promotion {
+    /// Returns the promotion of a cluster whose release does not describe it.
+    pub(super) fn unnamed(cluster: &str, epoch: u64) -> Self {
+        Self { id: format!("{epoch}/{cluster}"), is_recent: true }
     }
 }
 

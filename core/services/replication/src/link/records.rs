@@ -222,6 +222,11 @@ pub(super) fn pending_key(kind: Kind) -> String {
     format!("core/replication/private/{kind}/pending")
 }
 
+/// Returns the key of a primary's verdicts on the promotions of its secondaries.
+pub(super) fn promotions_key(kind: Kind) -> String {
+    format!("core/replication/private/{kind}/promotions")
+}
+
 /// Returns the key of the private key that decrypts an activation token.
 pub(super) fn token_key(kind: Kind) -> String {
     format!("core/replication/private/{kind}/token-key")

@@ -74,7 +74,7 @@ impl Links {
         let records = records.ok_or("was removed")?;
         let member = records.members.get(id).ok_or("was removed")?;
 
-        match self.ask_nodes(&records.own, member, CONNECT_MAX).await {
+        match self.ask_nodes(&records, member, CONNECT_MAX).await.answer {
             Answer::Follows => Ok(()),
             Answer::Promoted | Answer::NotDemoted | Answer::Silent => Err(format!(
                 "does not answer this cluster at {}, so no request could be relayed; check its \

@@ -79,6 +79,8 @@ impl Links {
             proofs_asked: secondary.proofs_asked.load(Ordering::SeqCst),
             may_relay: records.members.get(id).is_some_and(|member| member.relays),
             outage: self.host.outage().map(str::to_owned),
+            promotion: self.own_promotion(records.kind, own),
+            is_superseded: self.host.is_superseded(),
             id: own.id.clone(),
             set_id: own.set_id.clone(),
             epoch: own.epoch,

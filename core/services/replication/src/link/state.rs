@@ -20,7 +20,7 @@ use tokio::{
 
 use crate::link::{
     ConnectionState, Kind, PrimaryStatus, Profile, addresses::printable, formats::Formats,
-    messages::FORWARD, readiness::Report,
+    messages::FORWARD, promotions::Verdicts, readiness::Report,
 };
 
 /// Maximum number of greetings that wait for the worker. Further clients try again.
@@ -52,6 +52,10 @@ pub(super) struct KindState {
     pub(super) restart: watch::Sender<()>,
     /// The profile in the last response of the primary.
     pub(super) primary_profile: Mutex<Option<Profile>>,
+    /// Set from a promotion until the former primary has answered, or counts as away.
+    pub(super) is_just_promoted: AtomicBool,
+    /// The verdicts on promotions after their last change, which the storage may lack.
+    pub(super) verdicts: tokio::sync::Mutex<Option<Verdicts>>,
     connections: Mutex<Vec<Weak<Connection>>>,
     secondaries: Mutex<BTreeMap<String, Arc<Secondary>>>,
     /// The problems that were already logged, as pairs of a [`Topic::key`] and a sentence.
@@ -107,6 +111,8 @@ pub(super) struct Secondary {
     pub(super) report: watch::Sender<Option<Report>>,
     /// Number of proofs that this primary has requested from the secondary (see `readiness.rs`).
     pub(super) proofs_asked: AtomicU64,
+    /// Whether it has shown itself as a secondary during this activation.
+    pub(super) has_followed: AtomicBool,
 }
 
 /// One connection of a secondary, on the primary.

@@ -93,6 +93,8 @@ impl Command<'_> {
     /// Checks that a secondary can take over soon and can serve, because nobody can write until then.
     /// `becomes` is what this cluster is after the switch.
     async fn check_successor(&self, id: &str, becomes: SecondaryKind) -> Result<()> {
+        // The successor would serve the outdated data of this cluster.
+        self.active.hold().check_not_superseded()?;
         self.check_receives_all_data(id).await?;
 
         // A probe that fails on both clusters does not prevent the switch. So this node repeats its

@@ -175,11 +175,11 @@ async fn the_flag_holds_until_a_release_or_a_demotion() {
     let before = flag(&west);
     west.write("sys/hold/release", json!({})).await;
     *west.node.facts.hold_flag.lock() = before;
-    hold::begin(&west.node.facts, &west.node.archives, &west.active()).await.unwrap();
+    hold::begin(&west.node, &west.active()).await.unwrap();
     west.send(create_user()).await.unwrap();
     west.clock.advance(Duration::from_secs(1));
     west.node.hold_work();
-    hold::begin(&west.node.facts, &west.node.archives, &west.active()).await.unwrap();
+    hold::begin(&west.node, &west.active()).await.unwrap();
     west.check(create_user(), Err(Code::InvalidRequest)).await;
 }
 
