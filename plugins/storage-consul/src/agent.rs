@@ -24,8 +24,6 @@ const NO_LEADER: [&str; 4] = [
     "Raft leader not found",
     "node is not the leader",
 ];
-/// Errors of a request that exceeds a limit of Consul.
-const TOO_LARGE: [&str; 3] = ["too many operations", "too large, max size", "is too large ("];
 /// Error of a request whose token Consul does not know.
 const UNKNOWN_TOKEN: &str = "ACL not found";
 
@@ -189,9 +187,10 @@ impl Agent {
         let (kind, remedy) = match status {
             _ if response.is_denial() => return self.permission_error(),
             403 if says(UNKNOWN_TOKEN) => (ErrorKind::Unauthenticated, "check the token"),
-            413 if is_consul || TOO_LARGE.into_iter().any(says) => (
+            // A proxy sends this status before it forwards the request, so only this write fails.
+            413 => (
                 ErrorKind::TooLarge,
-                "max_txn_ops and max_request_bytes must not exceed the limits of Consul",
+                "max_txn_ops and max_request_bytes must fit the limits of Consul and its proxy",
             ),
             // A server of Consul answers 503 if only the leader could have served the request.
             429 | 503 if says("rate limit") || (status == 429 && is_consul) => {

@@ -245,6 +245,11 @@ impl Client {
                 }
                 Err(failure)
             }
+            // A proxy sends this status before it forwards the request, so only this write fails.
+            413 => {
+                let text = "the request to DynamoDB is too large; raise the limit of the proxy";
+                Err(Error::new(ErrorKind::TooLarge, text).into())
+            }
             _ => {
                 let service = format!("DynamoDB at {}", self.config.url);
                 Err(outbound::foreign_response(&service, status).into())

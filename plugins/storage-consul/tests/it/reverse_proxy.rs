@@ -2,13 +2,13 @@
 
 use std::time::Duration;
 
-use plugin_api::Bytes;
+use plugin_api::{Bytes, ErrorKind};
 use testkit::{
     consul::Consul,
     reverse_proxy::{ReverseProxy, replies},
 };
 
-use crate::support::{op, open_with};
+use crate::support::{assert_fails, op, open_with};
 
 #[tokio::test]
 async fn each_reply_of_a_proxy_is_an_outage() {
@@ -21,7 +21,7 @@ async fn each_reply_of_a_proxy_is_an_outage() {
     storage.put(op(), "a/b", Bytes::from("v")).await.unwrap();
     lock.acquire(op(), "lock", "one", TTL).await.unwrap().unwrap();
 
-    for reply in replies() {
+    for reply in replies().filter(|reply| reply.status != 413) {
         proxy.answer(reply);
         for error in [
             storage.get(op(), "a/b").await.err(),
@@ -37,6 +37,10 @@ async fn each_reply_of_a_proxy_is_an_outage() {
         let error = storage.delete(op(), "a/b").await.unwrap_err();
         assert!(error.retryable && error.maybe_applied, "{reply:?}: {error:?}");
     }
+
+    proxy.answer(replies().find(|reply| reply.status == 413).unwrap());
+    let refused = storage.put(op(), "a/c", Bytes::new()).await;
+    assert!(!assert_fails(refused, ErrorKind::TooLarge, "its proxy").maybe_applied);
 
     proxy.forward();
     assert_eq!(storage.list(op(), "a/", "", 0).await.unwrap().keys, ["b"]);

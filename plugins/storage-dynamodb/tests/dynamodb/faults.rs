@@ -122,6 +122,10 @@ async fn each_reply_of_a_proxy_is_an_outage() {
 
         proxy.answer(reply);
         let error = storage.delete(op(), "a").await.unwrap_err();
+        if reply.status == 413 {
+            assert_eq!((error.kind, error.maybe_applied), (ErrorKind::TooLarge, false));
+            continue;
+        }
         assert!(error.maybe_applied, "{reply:?}: {error:?}");
 
         for error in [
