@@ -123,8 +123,9 @@ pub(crate) const GROUPS: &[Group] = &[
         summary: "Show or release the hold on changes to external systems",
         about: "A test copy, a restored secondary and a former primary must not act as the \
                 original. Their revocations, rotations, automatic snapshots or replication links \
-                are put on hold. After a restore, the expiry of restored leases and scheduled \
-                rotation wait for 15 minutes.",
+                are put on hold. A primary that was away during a promotion also rejects its \
+                clients. After a restore, the expiry of restored leases and scheduled rotation \
+                wait for 15 minutes.",
     },
     Group {
         name: "operator peer",

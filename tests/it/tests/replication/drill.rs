@@ -70,10 +70,10 @@ async fn follow_the_manual([west, east, south]: [SiteSettings; 3]) {
 
     let survivors = lose_the_primary(&mut reader, &mut west, &east).await;
     west.restart_all().await;
-    west.write("drill/lost", json!({"value": "written to the former primary"})).await;
+    assert_rejects_clients(&west, &reader.client_token()).await;
     reader.follow("Bring the former primary back");
     let after_switch = switch_back(&mut reader, &east, &west).await;
-    assert!(after_switch.is_superset(&survivors) && !after_switch.contains("lost"));
+    assert!(after_switch.is_superset(&survivors));
 
     south.catch_up(PERFORMANCE, &west).await;
     assert_eq!(keys(&south.client().await).await, after_switch);
@@ -106,6 +106,24 @@ async fn lose_the_primary(reader: &mut Reader, west: &mut Site, east: &Site) -> 
         assert!((least..=most + 1).contains(&(all as u64)), "{all} is not in {least}..={most}");
     }
     found
+}
+
+/// Waits until each node of the former primary reports its outage, and checks that it serves nothing.
+async fn assert_rejects_clients(west: &Site, token: &str) {
+    let start = Instant::now();
+    for node in west.nodes() {
+        let client = node.with_token(token);
+        loop {
+            let health = client.send(&client::ApiRequest::get("sys/health")).await.unwrap();
+            if health.status.as_u16() == 503 && health.text.contains("replication demote") {
+                break;
+            }
+            west.pause(start, &format!("west reports no outage: {}", health.text)).await;
+        }
+
+        let error = client.read("drill/probe").await.unwrap_err().to_string();
+        assert!(error.contains("operator replication demote -kind=dr"), "{error}");
+    }
 }
 
 /// Switches from `east` to `west` under load. Returns the secrets of `west`.

@@ -12,6 +12,7 @@ mod endpoints;
 mod limits;
 mod moving;
 mod readiness;
+mod superseded;
 mod switch;
 
 /// A key that only a full copy deletes, because no commit has written it.

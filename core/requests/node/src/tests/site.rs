@@ -166,6 +166,18 @@ impl Site {
         self.until_active().await;
     }
 
+    /// Lets the cluster port accept new connections of other clusters, or close them.
+    pub(super) fn set_reachable(&self, is_reachable: bool) {
+        let acceptor = self.node.replication.acceptor(tokio::sync::mpsc::channel(1).0);
+        self.links.send_replace(is_reachable.then_some(acceptor));
+    }
+
+    /// Waits until this primary serves no clients, because it was away during a promotion.
+    pub(super) async fn until_superseded(&self) {
+        let has_outage = async || self.node.outages() == [sys::Fault::SUPERSEDED];
+        until("the primary is superseded", has_outage).await;
+    }
+
     pub(super) async fn until_active(&self) {
         until("the node is active", async || self.node.health_state() == HealthState::Active).await;
     }

@@ -7,7 +7,7 @@ use logical::{Code, Operation, Request};
 use replication::Kind;
 use serde_json::json;
 use supervision::health;
-use tokio::time::Instant;
+use tokio::time::{Instant, timeout};
 
 use super::{Database, create_user, open_sessions};
 use crate::{
@@ -132,14 +132,35 @@ async fn a_former_primary_drops_no_user_while_its_secondary_is_promoted() {
     east.until_active().await;
     assert_eq!(reasons(&east), "");
     restart_later(&mut west).await;
-    until("west knows of east", async || reasons(&west).contains("east was promoted")).await;
-    // The promotion may be a drill, so clients are served.
-    let lease = west.send(create_user()).await.unwrap().lease_id;
-    assert_eq!(database.users.lock().len(), 2);
+    west.until_superseded().await;
+    assert!(reasons(&west).contains("east was promoted"));
+    west.check(create_user(), Err(Code::Unavailable)).await;
+    maintain_mounts_once(&west.active()).await;
+    assert_eq!(database.users.lock().len(), 1);
 
-    east.write("sys/replication/dr/primary/demote", json!({})).await;
-    database.wait_for_users(1).await;
-    west.write("sys/leases/revoke", json!({"lease_id": lease})).await;
+    west.write("sys/hold/release", json!({})).await;
+    database.wait_for_users(0).await;
+}
+
+#[tokio::test]
+async fn a_primary_serves_while_it_asks_and_stops_its_work_when_it_learns() {
+    let (mut west, mut east) = (Site::start("west").await, Site::start("east").await);
+    let database = Database::mount(&west).await;
+    east.join(Kind::Dr, &west).await;
+    west.kill().await;
+    east.operate("promote", json!({})).await.unwrap();
+    east.kill().await;
+
+    west.restart().await;
+    west.send(create_user()).await.unwrap();
+    west.active().hold().work_released().await;
+
+    east.restart().await;
+    west.until_superseded().await;
+    west.clock.advance(Duration::from_secs(1000 * 3600));
+    timeout(Duration::from_millis(500), database.wait_for_users(0)).await.unwrap_err();
+
+    west.write("sys/hold/release", json!({})).await;
     database.wait_for_users(0).await;
 }
 

@@ -7,6 +7,7 @@ use std::{
 
 use jiff::Timestamp;
 use logical::{Clock, Code};
+use replication::{Kind, link::Superseded};
 use serde_json::json;
 
 use super::{Call, Held, LONG, Link, Pair, read, read_as, until, value};
@@ -29,6 +30,17 @@ async fn an_overwritten_secret_and_a_changed_list_are_read_again() {
     let requests = [read(), TestRequest::new(LIST, "kv/"), TestRequest { path: "kv/b", ..read() }];
     let answers = pair.answers_after(change, &requests).await;
     assert_eq!(answers, [value("new"), Ok(json!({"keys": ["a", "b"]})), value("b")]);
+}
+
+#[tokio::test]
+async fn the_standby_of_a_superseded_primary_answers_no_reads() {
+    let pair = Pair::start().await;
+    let superseded = Superseded { kind: Kind::Dr, by: "east".to_owned() };
+    pair.active.active().hold().supersede(superseded);
+    assert_eq!(pair.begin(&read()).await.unwrap(), Err(Forward::Unavailable));
+
+    pair.active.write("sys/hold/release", json!({})).await;
+    assert_eq!(pair.answer(&read()).await, value("old"));
 }
 
 #[tokio::test]

@@ -55,7 +55,8 @@ pub(super) const DEMOTE: Command = Command {
             follows it. If the switchover does not finish in time, it continues, and the exit code \
             is 2.\n\n\
             Without -to, the cluster stops writing, and follows the secondary that was or will be \
-            promoted. Use this for a former primary that has returned.",
+            promoted. Use this for a former primary that has returned. Once that knows of the \
+            promotion, it serves only logins and the commands that administer it.",
     examples: &[
         (
             "Switch over to the secondary named east:",
@@ -134,7 +135,7 @@ fn risk_of_promotion(address: &str, kind: Kind, state: &State) -> String {
     } else {
         format!(
             "It lacks all commits after number {}, including revocations. Last contact: {}.\n\
-             Make sure that no client writes to the former primary.",
+             The former primary serves clients until it learns of the promotion, and then stops.",
             state.progress.last_remote_wal,
             report::last_contact_with_primary(state)
         )
