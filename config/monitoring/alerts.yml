@@ -365,8 +365,8 @@ groups:
         annotations:
           summary: '{{ $labels.job }} is still a {{ $labels.kind }} primary, but another cluster was promoted.'
           remedy: >-
-            Both clusters accept writes, which are never merged. Send all clients to one of them, and
-            run "strongroom operator replication demote" on the other.
+            Both clusters may accept writes, which are never merged. Send all clients to one of them,
+            and run "strongroom operator replication demote" on the other.
 
   - name: strongroom-resources
     rules:
