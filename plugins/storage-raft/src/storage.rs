@@ -9,6 +9,7 @@ use plugin_api::{
     Version, Write, async_trait,
     key::{self, KEY_BYTES_MAX},
 };
+use tokio::time::timeout;
 
 use crate::{
     cluster::RaftCluster, command::Change, node::Node, settings::RaftSettings, types::Outcome,
@@ -16,6 +17,15 @@ use crate::{
 
 /// Maximum number of writes in a batch, and of checks.
 const BATCH_OPS_MAX: usize = 4096;
+/// Storage keys of the seals' records, which a node reads without a quorum when it is unsealed
+/// (`seal/src/records.rs`).
+const SEAL_RECORDS: [&str; 5] = [
+    "core/hsm/barrier-unseal-keys",
+    "core/seal-config",
+    "core/recovery-key",
+    "core/recovery-config",
+    "core/seals",
+];
 
 /// The storage of a Raft node.
 pub(crate) struct RaftStorage {
@@ -75,6 +85,12 @@ impl Storage for RaftStorage {
         let written = self.node.write(op, change).await?;
         if let Outcome::CheckFailed(check) = written.outcome {
             return Err(Error::check_failed(check));
+        }
+
+        // The operator may discard the old keys after the response to a rekey, so this node stores
+        // the commit first. A quorum has the write, so a slow or failed disk must not fail it.
+        if writes.iter().any(|write| SEAL_RECORDS.contains(&write.key())) {
+            drop(timeout(op.remaining() / 2, self.node.log.sync()).await);
         }
 
         let version = |write: &Write| match write {

@@ -29,7 +29,8 @@ const CONFIG: &str = "core/seal-config";
 pub(crate) const RECOVERY_KEY: &str = "core/recovery-key";
 const RECOVERY_CONFIG: &str = "core/recovery-config";
 pub(crate) const OTHERS: &str = "core/seals";
-/// The storage keys of the records, in the order of [`Records::entries`].
+/// The storage keys of the records, in the order of [`Records::entries`]. The Raft backend has the
+/// same list (`storage-raft/src/storage.rs`).
 pub(crate) const KEYS: [&str; 5] = [ROOT_KEY, CONFIG, RECOVERY_KEY, RECOVERY_CONFIG, OTHERS];
 
 /// The stored values of the [`KEYS`].

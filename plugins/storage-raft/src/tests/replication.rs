@@ -62,6 +62,15 @@ async fn each_node_has_the_last_write_after_a_crash_of_all_nodes() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn the_leader_stores_a_rekey_before_it_responds() {
+    let nodes = Nodes::start(3).await;
+    let (leader, key) = (nodes.leader().await, "core/hsm/barrier-unseal-keys");
+
+    put(&nodes, leader, key, "new").await;
+    assert!(has_after_crash(&nodes, leader, key).await);
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn an_import_that_cannot_be_sent_does_not_block_later_writes() {
     let nodes = Nodes::start(3).await;
     let leader = nodes.leader().await;
