@@ -3,7 +3,7 @@
 use config::{MetricsSettings, ResponseHeaders, StatusPattern};
 use crypto::Secret;
 use http::StatusCode;
-use node::{Health, InitResult, Leader, MetricsFormat};
+use node::{Health, InitResult, JoinResult, Leader, MetricsFormat};
 
 use super::{HealthState, ListenerSettings, active, fixture};
 use crate::{BuildInfo, decode::Method, health::NodeHealth, query::Query, sys_json};
@@ -408,4 +408,14 @@ fn metrics_formats() {
         Ok(Prometheus)
     );
     assert_eq!(MetricsFormat::choose("xml", ""), Err("xml"));
+}
+
+#[test]
+fn a_node_that_keeps_trying_has_not_joined() {
+    assert_eq!(sys_json::joined(&JoinResult::Joined), "{\"joined\":true}\n");
+
+    let body = sys_json::joined(&JoinResult::Retrying("no answer".to_owned()));
+    let body: serde_json::Value = serde_json::from_slice(&body).unwrap();
+    assert_eq!(body["joined"], false);
+    assert_eq!(body["warnings"][0], "this node has not joined yet, and keeps trying: no answer");
 }
