@@ -72,6 +72,8 @@ pub enum Reason {
     ContextRequired,
     /// The endpoint does not know a parameter of a write or a deletion, or it would have no effect.
     RejectedParameter,
+    /// The snapshot comes from another cluster, and the request does not say whether it is a drill.
+    ForeignSnapshot,
     /// The endpoint does not know the parameters that the warning lists in brackets.
     IgnoredParameters,
     /// The login has no token yet, and waits for a one-time code.
@@ -118,6 +120,7 @@ pub const NAMES: &[(Reason, &str)] = &[
     (Reason::KeyVersionTooOld, "key_version_too_old"),
     (Reason::ContextRequired, "context_required"),
     (Reason::RejectedParameter, "rejected_parameter"),
+    (Reason::ForeignSnapshot, "foreign_snapshot"),
     (Reason::IgnoredParameters, "ignored_parameters"),
     (Reason::MfaRequired, "mfa_required"),
     (Reason::MountUpgrading, "mount_upgrading"),

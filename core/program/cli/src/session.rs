@@ -324,16 +324,22 @@ impl Session {
         request: &ApiRequest,
         file: Transfer<'_>,
     ) -> Outcome<Reply> {
+        self.try_transfer(request, file)?.map_err(|error| self.failure(context, &error))
+    }
+
+    /// Works like [`transfer`](Self::transfer), but leaves the error of the request to the caller.
+    pub(crate) fn try_transfer(
+        &self,
+        request: &ApiRequest,
+        file: Transfer<'_>,
+    ) -> Outcome<Result<Reply, client::Error>> {
         let reply = match self.mode {
             Mode::Send => self.runtime.block_on(self.client.transfer(request, file)),
             Mode::PrintCurl | Mode::PrintPolicy => self.send(request)?,
         };
 
         self.note_denial(request, &reply);
-        reply
-            .inspect(warnings::collect)
-            .and_then(Reply::check)
-            .map_err(|error| self.failure(context, &error))
+        Ok(reply.inspect(warnings::collect).and_then(Reply::check))
     }
 
     /// Sends an API request and returns its response, or `None` for status 204 or an empty 404

@@ -15,7 +15,7 @@ use activation::{
     storage_calls::{op, storage_error},
 };
 use bytes::Bytes;
-use logical::{Error, Result};
+use logical::{Error, Reason, Result};
 use mount::translate;
 use snapshot::Writer;
 
@@ -124,7 +124,8 @@ impl Archives {
         };
 
         let marker = choose_marker(choice, source, &saved, present)?;
-        if source == Source::Own && marker == present && marker == saved.marker {
+        let keeps_hold = marker == present && marker == saved.marker;
+        if source == Source::Own && keeps_hold && !self.has_other_record(&saved).await {
             return Ok((archive, marker));
         }
         if source.is_foreign() && !marker.is_some_and(Restored::holds_work) {
@@ -139,6 +140,13 @@ impl Archives {
         edits.entries.insert(HOLD_MARKER.to_owned(), marker.map(|it| Bytes::from(marker_text(it))));
         let marked = blocking(move || edits.apply(&archive)).await?;
         Ok((Arc::new(marked), marker))
+    }
+
+    /// Reports whether the cluster record was rewritten since a snapshot. The snapshot's keyring may
+    /// then lack the key of that record, so the safety snapshot would look foreign without its ID.
+    async fn has_other_record(&self, saved: &Provenance) -> bool {
+        let present = self.storage.get(op(), cluster_record::CLUSTER).await;
+        present.is_ok_and(|entry| entry.is_some_and(|entry| entry.value != saved.cluster_record))
     }
 }
 
@@ -195,7 +203,8 @@ fn choose_marker(
                  and whose database users it would drop; nothing was changed; for a drill, add \
                  -force -test-copy (the endpoint snapshot-copy); if the original is gone, add \
                  -as-original (as_original=true in the API)",
-            ));
+            )
+            .with_reason(Reason::ForeignSnapshot));
         }
         Choice::TestCopy => Some(Restored::TestCopy),
         Choice::Undeclared if needs_choice => Some(Restored::Undeclared),

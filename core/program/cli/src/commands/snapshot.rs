@@ -10,7 +10,7 @@ use std::{
 };
 
 use ::offline::snapshot_keys::{KmsKey, SnapshotKeys};
-use client::{ApiRequest, Method, Reply, Transfer};
+use client::{ApiRequest, Method, Reason, Reply, Transfer};
 use serde_json::json;
 use terminal::{
     Args, Arguments, Command, Failure, Flag, Globals, Outcome, out, pairs,
@@ -190,22 +190,36 @@ fn restore(args: &Args) -> Outcome {
         ));
     }
 
-    let reply = match send_restore(args, &file, choice) {
+    let failed = |error: client::Error| Failure::request("Error installing the snapshot", &error);
+    let reply = match send_restore(args, &file, choice)? {
         // Only the server can tell that the snapshot comes from another cluster.
-        Err(Failure::Remote(text)) if choice.is_none() && text.contains("as_original=true") => {
-            send_restore(args, &file, Some(CopyChoice::ask(Failure::Remote(text))?))
+        Err(error) if error.reason() == Reason::ForeignSnapshot => {
+            send_restore(args, &file, Some(CopyChoice::ask(failed(error))?))?
         }
         sent => sent,
-    }?;
+    };
+    let reply = reply.map_err(failed)?;
 
     if let Some(warning) = reply.header_warning() {
         out::warning(&format!("WARNING! {warning}"));
+    }
+    // A server of 0.6.0 ignores the parameter, and says so only after the restore.
+    let ignored = reply.headers.get("x-strongroom-ignored-parameters");
+    if ignored.and_then(|it| it.to_str().ok()).is_some_and(|it| it.contains("require_choice")) {
+        out::warning(
+            "WARNING! This server is too old to reject another cluster's snapshot. Unless it is a \
+             test copy, it now acts as the original. If this is a drill, stop the server.",
+        );
     }
     Ok(())
 }
 
 /// Asks the server to restore a snapshot. Without a choice, it rejects that of another cluster.
-fn send_restore(args: &Args, file: &File, choice: Option<CopyChoice>) -> Outcome<Reply> {
+fn send_restore(
+    args: &Args,
+    file: &File,
+    choice: Option<CopyChoice>,
+) -> Outcome<Result<Reply, client::Error>> {
     let (endpoint, parameter) = match (choice, args.flags.is("force")) {
         (Some(CopyChoice::TestCopy), _) => ("snapshot-copy", None),
         (Some(CopyChoice::AsOriginal), true) => ("snapshot-force", Some("as_original")),
@@ -213,35 +227,16 @@ fn send_restore(args: &Args, file: &File, choice: Option<CopyChoice>) -> Outcome
         (None, true) => ("snapshot-force", Some("require_choice")),
         (None, false) => ("snapshot", None),
     };
-    let Some(parameter) = parameter else { return upload(args, file, endpoint, None) };
 
-    match upload(args, file, endpoint, Some(parameter)) {
-        // A server of 0.6.0 rejects both parameters, and acts as the original without them.
-        Err(Failure::Remote(text)) if text.contains(&format!("parameter \"{parameter}\"")) => {
-            if choice.is_none() {
-                out::warning(
-                    "WARNING! This server is too old to reject another cluster's snapshot. It acts \
-                     as the original, unless it is a test copy.",
-                );
-            }
-            upload(args, file, endpoint, None)
-        }
-        sent => sent,
-    }
-}
-
-/// Sends a snapshot to an endpoint. `parameter` names a further query parameter that is true.
-fn upload(args: &Args, file: &File, endpoint: &str, parameter: Option<&str>) -> Outcome<Reply> {
     let mut request = ApiRequest::new(Method::POST, format!("sys/storage/raft/{endpoint}"));
     let flags = ["allow-unsaved", "reject-losses"].into_iter().filter(|flag| args.flags.is(flag));
     for name in flags.chain(parameter) {
         request = request.query(name.replace('-', "_"), "true");
     }
 
-    let context = "Error installing the snapshot";
     let session = Session::open(args)?;
     let progress = Progress::reading("Restoring the snapshot", file);
-    session.reporting(&progress).transfer(context, &request, Transfer::Upload(file))
+    session.reporting(&progress).try_transfer(&request, Transfer::Upload(file))
 }
 
 fn inspect(args: &Args) -> Outcome {

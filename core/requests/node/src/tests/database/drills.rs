@@ -2,8 +2,8 @@
 
 use std::{fs::File, sync::Arc};
 
-use activation::hold::Restored;
-use logical::{Code, Operation, Request, Result};
+use activation::{cluster_record::CLUSTER, hold::Restored};
+use logical::{Code, Operation, Reason, Request, Result};
 use replication::Kind;
 use serde_json::json;
 use supervision::health;
@@ -45,7 +45,7 @@ async fn assert_needs_choice(site: &Site, archive: &Arc<File>) {
     let before = site.active();
     for (ending, parameters) in [("", &[][..]), ("-force", &["require_choice"])] {
         let error = restore(site, archive, ending, parameters).await.unwrap_err();
-        assert_eq!(error.code, Code::InvalidRequest);
+        assert_eq!((error.code, error.reason), (Code::InvalidRequest, Reason::ForeignSnapshot));
         assert!(error.public.contains("as_original=true"), "{error}");
     }
     assert!(Arc::ptr_eq(&before, &site.active()));
@@ -153,4 +153,20 @@ async fn an_undo_needs_no_choice_and_adds_no_hold() {
         south.restart().await;
         assert_eq!(marker(&south), None, "{ending} {parameters:?}");
     }
+}
+
+#[tokio::test]
+async fn an_undo_needs_no_choice_after_a_restore_that_has_lost_a_key() {
+    let west = Site::with_safety_folder("west").await;
+    west.write("sys/mounts/kv", json!({"type": "kv"})).await;
+    let earlier = west.save_snapshot().await;
+
+    // A new role or data format rewrites the record like this, with the newest key.
+    west.write("sys/rotate", json!({})).await;
+    let record = west.active().barrier.get(CLUSTER).await.unwrap().unwrap();
+    west.active().barrier.put(CLUSTER, record).await.unwrap();
+
+    let saved = safety_snapshot(&restore(&west, &earlier, "", &[]).await.unwrap());
+    restore(&west, &saved, "", &[]).await.unwrap();
+    assert_eq!(marker(&west), None);
 }
