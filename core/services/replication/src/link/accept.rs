@@ -205,8 +205,10 @@ impl Links {
         primary: PrimaryState,
     ) -> Reply {
         let Greeting { kind, id, .. } = greeting;
+        // An activation token, whether unused, expired or spent, must not supersede this primary.
+        let is_link = found.member.token_expires.is_none() && found.secret == found.member.secret;
         // The verdict on a promotion is stored before the promoted cluster gets its reply.
-        if primary == PrimaryState::Acting && found.secret == found.member.secret {
+        if primary == PrimaryState::Acting && is_link {
             self.note_greeting(greeting, records.own.epoch).await;
         }
 

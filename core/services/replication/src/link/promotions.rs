@@ -7,11 +7,12 @@
 //! Only the promoted cluster itself can supersede a primary. The later epoch of another secondary
 //! may be left over from a drill.
 
-use std::sync::atomic::Ordering::SeqCst;
+use std::{sync::atomic::Ordering::SeqCst, time::Duration};
 
 use logical::{Error, Result, View};
 use mount::TransactionView;
 use serde::{Deserialize, Serialize};
+use tokio::time::timeout;
 
 use crate::link::{
     Kind, Links,
@@ -23,6 +24,8 @@ use crate::link::{
 
 /// Maximum number of stored promotions. The oldest accepted one is dropped first.
 const VERDICTS_MAX: usize = 64;
+/// Time for which a verdict waits for two heartbeats of a connected secondary.
+const HEARTBEATS_WAIT_MAX: Duration = Duration::from_secs(3);
 
 /// Says that a secondary was promoted while this primary was away.
 #[derive(Clone, Debug, Eq, PartialEq)]
@@ -157,11 +160,15 @@ impl Links {
         let state = self.state.of(kind);
 
         // This activation has begun before the promotion, and has learned of it at once.
-        let is_accepted = promotion.is_recent && self.has_followed(kind, id);
-        // The member still receives data, so only a copy of it was promoted. If the connection is
-        // dead instead, it ends before one of the next greetings.
+        let mut is_accepted = promotion.is_recent && self.has_followed(kind, id);
         if !is_accepted && state.is_connected(id) {
-            return;
+            // A dead connection ends before one of the next greetings.
+            if !self.still_follows(kind, id).await {
+                return;
+            }
+            // Only a clone of the member was promoted. Without a verdict, the clone would supersede
+            // this primary as soon as the member is disconnected.
+            is_accepted = true;
         }
 
         let verdict =
@@ -172,6 +179,14 @@ impl Links {
                 tracing::warn!(%kind, id, error, "cannot store the promotion of a secondary, retrying");
             }
         }
+    }
+
+    /// Reports whether a member sends a heartbeat after this call has begun. The first one that
+    /// arrives may be older, but the member sends the second only after the response to the first.
+    async fn still_follows(&self, kind: Kind, id: &str) -> bool {
+        let mut reports = self.state.of(kind).secondary(id).report.subscribe();
+        let both = async { reports.changed().await.is_ok() && reports.changed().await.is_ok() };
+        timeout(HEARTBEATS_WAIT_MAX, both).await.unwrap_or(false)
     }
 
     fn has_followed(&self, kind: Kind, id: &str) -> bool {

@@ -1,9 +1,14 @@
 //! Tests of links across promotions and demotions.
 
+use std::time::Duration;
+
+use cluster::link::LinkReply;
+use crypto::Secret;
 use replication::{
     Kind::{self, Dr, Performance},
     link::CallError,
 };
+use serde_json::{Value, json};
 
 use super::site::{Site, assert_refused};
 
@@ -88,6 +93,56 @@ async fn a_drill_attracts_no_secondary_and_both_primaries_warn() {
     b.point_to(Dr, &[]).await;
     a.write(2, Dr, &[&b]).await;
     a.wait(Dr, |it| it.warning.is_none()).await;
+}
+
+/// Tells a DR primary of an earlier promotion, with the ID and the present secret of a member.
+/// Returns whether the primary is superseded afterwards.
+async fn is_superseded_by(primary: &Site, id: &str) -> bool {
+    let members = primary.data.barrier.get("core/replication/local/dr/members").await.unwrap();
+    let members: Value = serde_json::from_slice(&members.unwrap()).unwrap();
+    let mut secret = [0; 32];
+    hex::decode_to_slice(members["content"][id]["secret"].as_str().unwrap(), &mut secret).unwrap();
+    let secret = Secret::new(secret);
+
+    let greeting = json!({
+        "protocol": 1, "data_format": 1, "release": "", "kind": "dr", "id": id, "cluster_id": id,
+        "epoch": 2, "promotion": {"id": id, "is_recent": false},
+    });
+    let greeting = greeting.to_string();
+    let address = primary.port.address.trim_start_matches("https://");
+    let limit = Duration::from_secs(60);
+    let reply = cluster::link::connect(address, &secret, greeting.as_bytes(), limit).await;
+    assert!(matches!(reply, Ok(LinkReply::Proven(..))));
+
+    primary.links.superseded().await.unwrap().is_some()
+}
+
+#[tokio::test]
+async fn an_activation_token_supersedes_no_primary() {
+    let mut a = Site::primary("a", Dr).await;
+    a.token(Dr, "invited").await;
+    assert!(!is_superseded_by(&a, "invited").await);
+
+    a.add("b", Dr).await.stop().await;
+    a.restart().await;
+    assert!(is_superseded_by(&a, "b").await);
+}
+
+#[tokio::test]
+async fn a_promoted_clone_of_a_following_secondary_supersedes_no_primary() {
+    let mut a = Site::primary("a", Dr).await;
+    let mut b = a.add("b", Dr).await;
+    // On a slow machine, the heartbeats can be too late for a greeting.
+    for _ in 0..20 {
+        assert!(!is_superseded_by(&a, "b").await);
+        if a.data.barrier.get("core/replication/private/dr/promotions").await.unwrap().is_some() {
+            break;
+        }
+    }
+
+    b.stop().await;
+    a.restart().await;
+    assert!(!is_superseded_by(&a, "b").await);
 }
 
 #[tokio::test]

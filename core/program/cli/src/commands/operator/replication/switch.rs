@@ -55,8 +55,8 @@ pub(super) const DEMOTE: Command = Command {
             follows it. If the switchover does not finish in time, it continues, and the exit code \
             is 2.\n\n\
             Without -to, the cluster stops writing, and follows the secondary that was or will be \
-            promoted. Use this for a former primary that has returned. Once that knows of the \
-            promotion, it serves only logins and the commands that administer it.",
+            promoted. Use this for a former primary that has returned. If it was away during \
+            the promotion, it serves only logins and its own administration.",
     examples: &[
         (
             "Switch over to the secondary named east:",
