@@ -13,6 +13,7 @@ use tokio::time::sleep;
 use crate::{
     message::{AddressChange, Empty, Refusal, ReplyBody, RequestBody},
     node::Node,
+    probe::PING,
     settings::TIMEOUT_MAX,
     types::{NodeId, NodeInfo},
 };
@@ -79,6 +80,12 @@ impl Node {
 
     /// Sends a change to one member, and stops this node if that member finds it to be a clone.
     async fn announce_to(&self, id: &NodeId, change: &AddressChange) {
+        // The next announcement waits for this one, so a dead member must not get the long timeout.
+        if self.peers.call(id, PING).await.is_err() {
+            self.clones.set_cleared_by(id, false);
+            return;
+        }
+
         // The member may first wait for an answer from the recorded address.
         let wait = TIMEOUT_MAX + 2 * self.peers.timeout();
         let reply = self.peers.call_within(id, RequestBody::Moved(change.clone()), wait).await;
