@@ -170,7 +170,8 @@ impl Migration {
         source: Source,
         options: &CopyOptions,
     ) -> Result<VerifiedCopy> {
-        const CLOSED: &str = "the source is marked as migrated; to copy its old data again, run the \
+        const CLOSED: &str = "the source is marked as migrated; if that migration has finished, start \
+                              the servers on its destination; to copy the old data again, run the \
                               command with -unmark-source first";
         if options.keeps_source || open::is_unused_folder(&self.catalog, &self.config.destination) {
             return Err(Error::new(CLOSED));

@@ -31,7 +31,7 @@ const OWN: &str = "core/mount-generation";
 /// verified.
 pub const MIGRATION_MARKER: &str = "core/migration-state";
 
-/// Value of the marker in a source that an operator has marked as migrated.
+/// Value of the marker in a source that a migration has closed.
 pub const MIGRATED: &[u8] = br#"{"migrated":true}"#;
 
 /// The part of the marker that tells which command has written it.
