@@ -25,7 +25,9 @@ pub(crate) fn convert(key: &str, bad_request: ErrorKind, error: &azure_core::Err
     let kind = match cause.kind() {
         SdkErrorKind::HttpResponse { status, raw_response, .. } => {
             let status = u16::from(*status);
-            if !is_from_azure(cause) {
+            // The identity endpoint of App Service and Container Apps has its own error format.
+            let is_app_service = is_login && response_body(cause).get("correlationId").is_some();
+            if !is_from_azure(cause) && !is_app_service {
                 let error = outbound::foreign_response("Azure", status);
                 return Error { message: format!("{key}: {step}{error}"), ..error };
             }
@@ -52,10 +54,15 @@ pub(crate) fn convert(key: &str, bad_request: ErrorKind, error: &azure_core::Err
 
 /// Reports whether an error of the SDK has an error response of Azure, and not of a proxy.
 pub(crate) fn is_from_azure(error: &azure_core::Error) -> bool {
+    is_azure_error(&response_body(error))
+}
+
+/// Returns the JSON of the response in an error of the SDK, or null.
+fn response_body(error: &azure_core::Error) -> Value {
     let SdkErrorKind::HttpResponse { raw_response: Some(response), .. } = error.kind() else {
-        return false;
+        return Value::Null;
     };
-    is_azure_error(&serde_json::from_slice(response.body()).unwrap_or_default())
+    serde_json::from_slice(response.body()).unwrap_or_default()
 }
 
 /// Reports whether a body has the format of Key Vault's errors, or of a login's errors.

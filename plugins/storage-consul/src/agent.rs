@@ -197,6 +197,9 @@ impl Agent {
                 (ErrorKind::RateLimited, "raise the limits of Consul, or lower max_parallel")
             }
             500.. => (ErrorKind::Unavailable, "check that Consul has a leader"),
+            400 if says("HTTP request to an HTTPS server") => {
+                (ErrorKind::Unavailable, "check the address and its scheme")
+            }
             300..500 if is_consul => (ErrorKind::Unavailable, "check the settings"),
             _ => return outbound::foreign_response(&format!("Consul at {name}"), status),
         };

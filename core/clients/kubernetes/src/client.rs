@@ -69,7 +69,7 @@ pub(crate) struct ApiRequest<'a> {
     pub(crate) body: Bytes,
 }
 
-/// The fields that each response of the API server has, also a refusal.
+/// The fields that identify a result or a refusal of the API server.
 #[derive(Deserialize)]
 struct TypeMeta {
     #[serde(rename = "apiVersion")]
@@ -148,7 +148,7 @@ impl Client {
     }
 
     /// Sends a request once, after a requested pause, and returns the response with any status.
-    /// Fails if the response is not from the API server.
+    /// Fails if the response is not from the API server, unless its status reports an outage.
     pub(crate) async fn exchange(&self, op: Op, call: &ApiRequest<'_>) -> Result<Response<Bytes>> {
         let ApiRequest {
             resource: Resource { group, name },
@@ -183,7 +183,9 @@ impl Client {
         let status = response.status().as_u16();
         self.pause.note(status, header);
 
-        if serde_json::from_slice::<TypeMeta>(response.body()).is_err() {
+        // The API server reports an overload in plain text. These statuses are an outage anyway.
+        let is_outage = matches!(status, 429 | 500..);
+        if !is_outage && serde_json::from_slice::<TypeMeta>(response.body()).is_err() {
             let service = format!("the Kubernetes API server {}", self.server);
             return Err(outbound::foreign_response(&service, status));
         }

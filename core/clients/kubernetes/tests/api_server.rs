@@ -64,7 +64,7 @@ async fn no_pods_are_listed_before_the_time_in_retry_after() {
         while stream.read_line(&mut String::new()).await.unwrap() > 2 {}
         stream.write_all(b"HTTP/1.1 429 Busy\r\nretry-after: 300\r\n\r\n").await.unwrap();
     });
-    for want in ["try again later", "Retry-After"] {
+    for want in ["status 429 Too Many Requests; try again later", "Retry-After"] {
         let error = names(&client, "", "").await.unwrap_err();
         assert!(error.message.contains(want), "{error}");
     }

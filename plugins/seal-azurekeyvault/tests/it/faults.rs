@@ -154,3 +154,15 @@ async fn each_reply_of_a_proxy_is_an_outage() {
         }
     }
 }
+
+#[tokio::test]
+async fn a_refusal_of_app_service_is_no_outage() {
+    let azure = Azure::start().await;
+    let seal = azure.open_as(&[], &[]).await.unwrap();
+    let body = r#"{"statusCode": 400, "message": "No such identity.", "correlationId": "1"}"#;
+    let fault = json!({"status": 400, "content_type": "application/json", "body": body});
+    azure.fault("identity", fault).await;
+
+    let error = seal.wrap(op(), &Secret::new(vec![7; 32]), b"").await.unwrap_err();
+    assert_eq!(error.kind, ErrorKind::Unauthenticated, "{error}");
+}
