@@ -2,7 +2,11 @@
 
 use std::sync::Arc;
 
-use azure_core::credentials::TokenCredential;
+use async_trait::async_trait;
+use azure_core::{
+    credentials::{AccessToken, TokenCredential, TokenRequestOptions},
+    error::ErrorKind as SdkErrorKind,
+};
 use azure_security_keyvault_keys::{KeyClient, KeyClientOptions};
 use plugin_api::{Error, Result};
 use reqwest::{
@@ -11,6 +15,27 @@ use reqwest::{
 };
 
 use crate::{config::Config, http::HttpClients};
+
+/// A credential that returns no empty token. The SDK reads one from any JSON with status 200, such
+/// as a proxy's. Key Vault would reject that token, which looks like wrong credentials.
+#[derive(Debug)]
+struct CheckedCredential(Arc<dyn TokenCredential>);
+
+#[async_trait]
+impl TokenCredential for CheckedCredential {
+    async fn get_token(
+        &self,
+        scopes: &[&str],
+        options: Option<TokenRequestOptions<'_>>,
+    ) -> azure_core::Result<AccessToken> {
+        let token = self.0.get_token(scopes, options).await?;
+        if token.token.secret().is_empty() {
+            let message = "the response to the login is not from Azure; check the proxy";
+            return Err(azure_core::Error::with_message(SdkErrorKind::DataConversion, message));
+        }
+        Ok(token)
+    }
+}
 
 /// Creates an Azure Key Vault client with a new credential, which has no access token yet. Reads
 /// the files of the credential.
@@ -37,7 +62,8 @@ pub(crate) fn credential(
     config: &Config,
     http: &HttpClients,
 ) -> azure_core::Result<Arc<dyn TokenCredential>> {
-    config.identity.credential(&config.authority, &http.azure, &http.identity)
+    let credential = config.identity.credential(&config.authority, &http.azure, &http.identity)?;
+    Ok(Arc::new(CheckedCredential(credential)))
 }
 
 /// Returns the OAuth scope that the vault at `url` asks for in the header `WWW-Authenticate` of a

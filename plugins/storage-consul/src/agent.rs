@@ -192,8 +192,9 @@ impl Agent {
                 ErrorKind::TooLarge,
                 "max_txn_ops and max_request_bytes must fit the limits of Consul and its proxy",
             ),
-            // A server of Consul answers 503 if only the leader could have served the request.
-            429 | 503 if says("rate limit") || (status == 429 && is_consul) => {
+            // The status 429 of Consul 1.7 has no body, and a proxy's also rejects the request. A
+            // server of Consul answers 503 if only the leader could have served the request.
+            429 | 503 if status == 429 || says("rate limit exceeded") => {
                 (ErrorKind::RateLimited, "raise the limits of Consul, or lower max_parallel")
             }
             500.. => (ErrorKind::Unavailable, "check that Consul has a leader"),

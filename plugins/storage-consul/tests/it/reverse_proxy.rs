@@ -35,7 +35,8 @@ async fn each_reply_of_a_proxy_is_an_outage() {
         }
 
         let error = storage.delete(op(), "a/b").await.unwrap_err();
-        assert!(error.retryable && error.maybe_applied, "{reply:?}: {error:?}");
+        let want = (true, reply.status != 429);
+        assert_eq!((error.retryable, error.maybe_applied), want, "{reply:?}: {error:?}");
     }
 
     proxy.answer(replies().find(|reply| reply.status == 413).unwrap());

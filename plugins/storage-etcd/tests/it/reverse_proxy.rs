@@ -9,7 +9,7 @@ use testkit::reverse_proxy::{Reply, replies};
 use tokio::net::TcpListener;
 use tonic::codegen::http::Response;
 
-use crate::cluster::open;
+use crate::cluster::{op, open};
 
 /// Starts a server that gives one reply to all requests, and returns its URL.
 async fn serve(Reply { status, content_type, body }: Reply) -> String {
@@ -38,7 +38,8 @@ async fn serve(Reply { status, content_type, body }: Reply) -> String {
 async fn each_reply_of_a_proxy_is_an_outage() {
     for reply in replies() {
         let url = serve(reply).await;
-        let error = open(&[("address", &url)]).await.err().unwrap();
+        let storage = open(&[("address", &url)]).await.unwrap().storage.unwrap();
+        let error = storage.get(op(), "a").await.unwrap_err();
         assert!(error.retryable && error.message.contains("any proxy"), "{reply:?}: {error:?}");
     }
 }

@@ -238,7 +238,8 @@ async fn only_a_known_error_proves_that_a_write_has_failed() {
     server.sql(
         "CREATE FUNCTION fail() RETURNS trigger LANGUAGE plpgsql
             AS $$ BEGIN RAISE 'failed' USING ERRCODE = NEW.key; END $$;
-        CREATE TRIGGER fail BEFORE INSERT ON vault_kv_store FOR EACH ROW EXECUTE FUNCTION fail()",
+        CREATE TRIGGER fail BEFORE INSERT ON openbao_kv_store
+            FOR EACH ROW EXECUTE FUNCTION fail()",
     );
 
     for (code, maybe_applied) in
