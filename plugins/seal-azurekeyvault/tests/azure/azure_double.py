@@ -141,7 +141,7 @@ class Azure:
         if "status" in fault:
             headers = {"Retry-After": str(fault["retry_after"])} if "retry_after" in fault else {}
             if "body" in fault:
-                raise Refusal(fault["status"], fault["body"], {"Content-Type": fault["content_type"]})
+                raise Refusal(fault["status"], fault["body"].encode(), {"Content-Type": fault["content_type"]})
             message = fault.get("message", "The request was refused.")
             raise vault_error(fault["status"], fault.get("code", "Fault"), message, headers=headers)
 
@@ -392,7 +392,7 @@ class Handler(BaseHTTPRequestHandler):
             status, headers, body = 200, {}, self.route(content)
         except Refusal as refusal:
             status, headers, body = refusal.status, refusal.headers, refusal.body
-        text = (body if isinstance(body, str) else json.dumps(body)).encode()
+        text = body if isinstance(body, bytes) else json.dumps(body).encode()
         self.send_response(status)
         headers = {"Content-Type": "application/json", "Content-Length": len(text)} | headers
         for name, value in headers.items():
