@@ -56,6 +56,8 @@ const RETRY_PAUSES: [Duration; 3] =
     [Duration::from_millis(50), Duration::from_millis(250), Duration::from_secs(1)];
 /// Folder that each initialized storage has.
 const CORE: &str = "core/";
+/// Key of the active node's heartbeat (`storage/src/ownership.rs`).
+const HEARTBEAT_KEY: &str = "core/in-use";
 
 /// The settings of a storage that do not depend on its cloud.
 pub(crate) struct Options {

@@ -17,12 +17,12 @@ use parking_lot::Mutex;
 use plugin_api::{Op, Result};
 use tokio::{task::JoinHandle, time::sleep};
 
-use super::{is_lock_entry, remote::Remote};
+use super::{HEARTBEAT_KEY, is_lock_entry, remote::Remote};
 
-/// Keys of the active node's heartbeat (`storage/src/ownership.rs`), and of a secondary's position,
-/// which each change set rewrites (`replication/src/state.rs`).
+/// Keys of the heartbeat, and of a secondary's position, which each change set rewrites
+/// (`replication/src/state.rs`).
 const PROGRESS_KEYS: [&str; 3] =
-    ["core/in-use", "core/replication/dr/data/state", "core/replication/performance/data/state"];
+    [HEARTBEAT_KEY, "core/replication/dr/data/state", "core/replication/performance/data/state"];
 /// Folder of the journal, whose records have names that end in the number of their slot
 /// (`barrier/src/journal/names.rs`).
 const JOURNAL: &str = "core/journal/";

@@ -5,7 +5,8 @@
 //! until an unconfirmed write of the other kind to the same key can no longer arrive.
 //!
 //! Other nodes do not know these writes. So a write of the write gate's key, which hands the
-//! storage over to another node, waits for all of them.
+//! storage over to another node, waits for all of them. A late heartbeat does no harm, because any
+//! node may write that key.
 
 use std::{
     collections::HashMap,
@@ -15,6 +16,8 @@ use std::{
 use parking_lot::Mutex;
 use plugin_api::{Error, ErrorKind, Op, Result, Write, key::WRITER_KEY};
 use tokio::time::sleep_until;
+
+use super::HEARTBEAT_KEY;
 
 /// The writes of one storage whose outcome is unknown.
 pub(super) struct Unconfirmed {
@@ -52,7 +55,14 @@ impl Unconfirmed {
     pub(super) async fn wait(&self, op: Op, write: &Write) -> Result<()> {
         let opposite = WriteId { key: write.key().to_owned(), is_deletion: !is_deletion(write) };
         let end = match write.key() {
-            WRITER_KEY => self.arrival_deadlines.lock().values().max().copied(),
+            WRITER_KEY => {
+                let deadlines = self.arrival_deadlines.lock();
+                deadlines
+                    .iter()
+                    .filter(|(id, _)| id.key != HEARTBEAT_KEY)
+                    .map(|(_, end)| *end)
+                    .max()
+            }
             _ => self.arrival_deadlines.lock().get(&opposite).copied(),
         };
 

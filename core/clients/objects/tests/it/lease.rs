@@ -267,6 +267,12 @@ async fn the_nodes_of_a_cluster_share_the_lease_and_exclude_a_single_server() {
 async fn a_write_without_an_answer_delays_the_handover_to_another_node() {
     let service = Service::start(Cloud::Gcs);
     let storage = open(Cloud::Gcs, &service, &[CLUSTER]).await.unwrap();
+
+    // A step-down may cancel a heartbeat, which must not delay the next node.
+    service.set_faults(&json!({"fail": [[500, false]]}));
+    put(&*storage, "core/in-use", "repeated").await.unwrap();
+    storage.put(Op::within(Duration::from_secs(2)), WRITER_KEY, Bytes::new()).await.unwrap();
+
     service.set_faults(&json!({"fail": [[500, false]]}));
     put(&*storage, "k", "repeated").await.unwrap();
 
