@@ -217,7 +217,7 @@ async fn a_node_waits_while_its_bucket_is_empty() {
     refusal(put(&*standby, "other", "v").await, ErrorKind::Unavailable, "so is all data");
 
     service.put(BUCKET, "k", b"v");
-    standby.health(op()).await.unwrap();
+    until("the node recovers", async || standby.health(op()).await.is_ok()).await;
     put(&*standby, "other", "v").await.unwrap();
 }
 

@@ -8,7 +8,7 @@ use bytes::Bytes;
 use parking_lot::Mutex;
 use plugin_api::{Placement, Storage};
 use seal::Protection;
-use storage::InmemLock;
+use storage::{EntryScan, InmemLock};
 
 use crate::{
     ClusterSecret, Fault, HealthState, Lock, NoAnswer, Node, NodeCaller,
@@ -52,19 +52,11 @@ impl Original {
     }
 
     async fn copy_storage(&self) -> Arc<FlakyStorage> {
-        let source = &self.server.storage;
         let copy = Arc::new(FlakyStorage::default());
 
-        let mut folders = vec![String::new()];
-        while let Some(folder) = folders.pop() {
-            for name in source.list(op(), &folder, "", 0).await.unwrap().keys {
-                let key = format!("{folder}{name}");
-                if name.ends_with('/') {
-                    folders.push(key);
-                } else if let Some(entry) = source.get(op(), &key).await.unwrap() {
-                    copy.put(op(), &key, entry.value).await.unwrap();
-                }
-            }
+        let mut scan = EntryScan::new(self.server.storage.clone(), 1);
+        while let Some((key, value)) = scan.next_entry().await.unwrap() {
+            copy.put(op(), &key, value).await.unwrap();
         }
         copy
     }

@@ -110,10 +110,8 @@ async fn the_copy_of_a_secondary_keeps_its_link_closed() {
     restore(&south, &south, "-force").await;
     assert_eq!(reasons(&south), "");
     let second = copy_of(&west, "-force").await;
-    assert_eq!(
-        (reasons(&second), second.node.archives.restored().await.unwrap()),
-        (String::new(), None)
-    );
+    assert_eq!(second.node.archives.restored().await.unwrap(), None);
+    until("the primary has asked its secondary", async || reasons(&second).is_empty()).await;
 
     south.kill().await;
     lab.write("sys/hold/release", json!({})).await;

@@ -99,6 +99,8 @@ async fn a_demotion_ends_the_outage_and_permits_a_failback() {
     for kind in Kind::ALL {
         let (mut west, mut east) = pair_of(kind).await;
         let token = log_in(&west).await;
+        // A performance secondary gets no login, so a later write brings it to the last commit.
+        west.write("kv/b", json!({"k": "last"})).await;
         east.catch_up(kind, &west).await;
         supersede(kind, &mut west, &east).await;
 
