@@ -50,6 +50,7 @@ impl Setup {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow: tests/run full runs it"]
 async fn large_work_fits_with_the_stanza_of_the_helm_charts() {
     let consul = Consul::start();
     // The chart replaces HOST_IP in the address, and sets the addresses of the node.

@@ -150,16 +150,19 @@ async fn a_storage_in_rust() {
 }
 
 #[tokio::test]
+#[ignore = "slow: tests/run full runs it"]
 async fn a_lock_in_rust() {
     check("ha-lock", Lang::Rust).await;
 }
 
 #[tokio::test]
+#[ignore = "slow: tests/run full runs it"]
 async fn a_seal_in_rust() {
     check("seal", Lang::Rust).await;
 }
 
 #[tokio::test]
+#[ignore = "slow: tests/run full runs it"]
 async fn a_storage_in_go_with_the_lock_of_the_server() {
     check(BOTH, Lang::Go).await;
 }

@@ -163,6 +163,7 @@ async fn database_users() {
 }
 
 #[tokio::test]
+#[ignore = "slow: tests/run full runs it"]
 async fn aws_credentials() {
     let world = World::start(false).await;
     check_rows(&world, |kind| kind.starts_with("aws")).await;
@@ -176,6 +177,7 @@ async fn aws_credentials() {
 }
 
 #[tokio::test]
+#[ignore = "slow: tests/run full runs it"]
 async fn secrets_of_plugins() {
     check_rows(&World::start(true).await, |kind| kind.starts_with("plugin")).await;
 }

@@ -37,6 +37,7 @@ async fn transit_and_gcpckms_conform_as_native_libraries() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow: tests/run full runs it"]
 async fn a_cloud_seal_conforms_as_a_component() {
     let azure = Kms::azure().await;
     let url = format!("http://{}", azure.link.address());

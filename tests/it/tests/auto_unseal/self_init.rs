@@ -115,6 +115,7 @@ fn initializations<'a>(nodes: impl IntoIterator<Item = &'a TestServer>) -> usize
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow: tests/run full runs it"]
 async fn a_failure_or_a_kill_leaves_nothing_and_the_next_start_completes() {
     let setup = Setup::new().await;
     for storage in [FILE, RAFT] {
@@ -191,6 +192,7 @@ async fn the_example_of_the_manual_works_and_notices_an_administrator_without_ri
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow: tests/run full runs it"]
 async fn on_a_shared_storage_another_node_replaces_a_killed_one() {
     let (setup, consul) = (Setup::new().await, Consul::start());
     let storage = format!("{}ha_lock_ttl = \"3s\"\n", consul.stanza());

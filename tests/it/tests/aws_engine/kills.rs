@@ -56,6 +56,7 @@ impl Scene {
 }
 
 #[tokio::test]
+#[ignore = "slow: tests/run full runs it"]
 async fn no_kill_leaves_an_iam_user_without_a_lease() {
     let mut scene = Scene::start().await;
     for action in [

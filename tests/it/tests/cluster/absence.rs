@@ -21,6 +21,7 @@ const WRITES: usize = 100;
 const VALUE_BYTES: usize = 50 << 10;
 
 #[tokio::test]
+#[ignore = "slow: tests/run full runs it"]
 async fn a_node_gets_a_snapshot_after_a_long_absence() {
     let settings = RaftSettings { storage: STORAGE, ..RaftSettings::new(NODES) };
     let mut cluster = Cluster::start_raft_with(&settings).await;

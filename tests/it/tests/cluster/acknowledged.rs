@@ -21,6 +21,7 @@ async fn changes_on_etcd_hold_on_every_node() {
 }
 
 #[tokio::test]
+#[ignore = "slow: tests/run full runs it"]
 async fn changes_on_postgresql_hold_on_every_node() {
     check(Cluster::start(StoreKind::Postgresql).await).await;
 }

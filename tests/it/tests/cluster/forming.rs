@@ -18,6 +18,7 @@ use crate::support::{TestServer, free_address};
 const SERVER_NAME: &str = "vault.internal";
 
 #[tokio::test]
+#[ignore = "slow: tests/run full runs it"]
 async fn nodes_join_a_cluster_by_the_addresses_of_all_nodes() {
     check(Cluster::start_raft(NODES).await).await;
 }

@@ -167,6 +167,7 @@ async fn clients_on_raft_see_one_state_with_changing_delays() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow: tests/run full runs it"]
 async fn clients_on_raft_see_one_state_during_large_lists() {
     check_large_lists(10_000).await;
 }

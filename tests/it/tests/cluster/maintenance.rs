@@ -17,6 +17,7 @@ use super::{
 };
 
 #[tokio::test]
+#[ignore = "slow: tests/run full runs it"]
 async fn a_dead_node_is_removed() {
     let mut cluster = Cluster::start_raft(NODES + 1).await;
     let active = cluster.active().await;

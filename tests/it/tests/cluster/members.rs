@@ -27,6 +27,7 @@ const WRITES: usize = 100;
 const PROGRESS_MAX: Duration = Duration::from_secs(60);
 
 #[tokio::test]
+#[ignore = "slow: tests/run full runs it"]
 async fn no_write_is_lost_with_a_member_of_etcd() {
     let mut cluster = Cluster::start_on_etcd_members().await;
     let (acknowledged, is_stopped) =

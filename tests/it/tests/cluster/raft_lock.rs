@@ -77,6 +77,7 @@ async fn nodes_join_after_the_unseal_and_leave_when_they_are_removed() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow: tests/run full runs it"]
 async fn a_lost_quorum_has_a_way_back_with_and_without_raft_data() {
     let (_etcd, mut cluster) = start().await;
     cluster.join_lock().await;

@@ -183,6 +183,7 @@ async fn a_reload_says_that_another_file_needs_a_restart() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow: tests/run full runs it"]
 async fn the_plugin_is_the_ha_lock_of_another_storage() {
     let etcd = Store::start(StoreKind::Etcd).await;
     let storage = etcd.stanza("storage").replace("ha_enabled = true", "");

@@ -13,6 +13,7 @@ use super::{
 const SLOW_SYNC: Duration = Duration::from_secs(2);
 
 #[tokio::test]
+#[ignore = "slow: tests/run full runs it"]
 async fn slow_disks_on_all_nodes_do_not_cost_the_leadership() {
     let cluster = Cluster::start_raft(NODES).await;
     let active = cluster.active().await;

@@ -134,6 +134,7 @@ async fn the_survivor_keeps_all_acknowledged_writes_and_gets_a_new_peer() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow: tests/run full runs it"]
 async fn a_restart_and_the_same_command_finish_after_a_crash() {
     let mut cluster = Cluster::start_raft(2).await;
     let folder = cluster[0].server.folder().join("data/raft");

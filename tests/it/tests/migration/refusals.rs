@@ -185,6 +185,7 @@ async fn raft_can_use_the_volume_of_the_storage_file() {
 }
 
 #[tokio::test]
+#[ignore = "slow: tests/run full runs it"]
 async fn a_server_on_a_storage_without_a_lock_is_noticed() {
     let (store, folder) = (Store::start(StoreKind::Postgresql).await, TempDir::new().unwrap());
     let (source, destination) = (without_lock(&store), local("raft", folder.path()));

@@ -125,6 +125,7 @@ async fn a_pair_with_a_raft_lock_is_advised_neither_a_take_over_nor_a_witness() 
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "slow: tests/run full runs it"]
 async fn standbys_outside_a_raft_lock_are_named_and_not_counted() {
     let etcd = Store::start(StoreKind::Etcd).await;
     let storage = etcd.stanza("storage").replace("ha_enabled = true", "");

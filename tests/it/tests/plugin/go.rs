@@ -221,6 +221,7 @@ fn count_modules(component: &[u8]) -> u8 {
 }
 
 #[tokio::test]
+#[ignore = "slow: tests/run full runs it"]
 async fn signals_reach_the_server_the_wasm_engine_and_each_go_runtime() {
     let projects = Projects::new();
     let (seal, storage) = first_stanzas(&projects);
@@ -242,6 +243,7 @@ async fn signals_reach_the_server_the_wasm_engine_and_each_go_runtime() {
 }
 
 #[tokio::test]
+#[ignore = "slow: tests/run full runs it"]
 async fn a_server_loads_a_limited_number_of_go_runtimes() {
     let projects = Projects::new();
     let (seal, _) = first_stanzas(&projects);

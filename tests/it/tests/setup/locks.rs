@@ -174,6 +174,7 @@ fn three_voters(url: &str) -> (Cluster, Machine, Machine) {
 }
 
 #[test]
+#[ignore = "slow: tests/run full runs it"]
 fn a_node_that_has_lost_the_folder_of_its_raft_lock_joins_again() {
     let (_database, url) = database();
     let (cluster, founder, third) = three_voters(&url);

@@ -156,6 +156,7 @@ async fn check_seal(pair: &mut Pair) {
 
 /// Checks that a call with very little time either times out, or gets no more than that time.
 #[tokio::test]
+#[ignore = "slow: tests/run full runs it"]
 async fn a_short_deadline_is_never_extended() {
     for loader in [Loader::Native, Loader::Wasm] {
         let plugin = load(loader, ProviderKind::Seal);

@@ -1,6 +1,11 @@
 //! Runs the conformance suite on storage plugins that are WASM components.
 
-use std::{fs, os::unix::net::UnixListener, path::PathBuf, sync::Arc};
+use std::{
+    fs,
+    os::unix::net::UnixListener,
+    path::{Path, PathBuf},
+    sync::Arc,
+};
 
 use async_trait::async_trait;
 use conformance::{Options, storage::Factory};
@@ -93,18 +98,19 @@ async fn file() {
     // the bundled file storage pass them in the default run.
     let cases = "S01 S02 S03 S04 S05 L01 L02 L03 B01 B02 U Y01";
     let only = cases.split(' ').map(str::to_owned).collect();
-    check_file(&Options { only, ..Options::from_environment() }).await;
+    check_file(&component("storage-file.wasm"), &Options { only, ..Options::from_environment() })
+        .await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "slow: tests/run full runs it"]
 async fn file_with_all_cases() {
-    check_file(&Options::from_environment()).await;
+    check_file(&storage_file(), &Options::from_environment()).await;
 }
 
-async fn check_file(options: &Options) {
+async fn check_file(component: &Path, options: &Options) {
     let data = tempfile::tempdir().unwrap();
-    let mut spec = spec(ProviderKind::Storage, &storage_file());
+    let mut spec = spec(ProviderKind::Storage, component);
     spec.grants = vec![folder("/data", data.path(), true)];
     let loaded = load(&spec).unwrap();
     let files = Components::new(loaded, &[("path", "/data")], true);

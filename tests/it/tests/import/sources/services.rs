@@ -63,6 +63,7 @@ async fn check_storage<T: PartialEq + Debug>(
 }
 
 #[tokio::test]
+#[ignore = "slow: tests/run full runs it"]
 async fn postgresql_is_read_by_a_user_who_cannot_write() {
     let server = postgresql::Server::start().unwrap();
     server.sql(TABLES).unwrap();
@@ -128,6 +129,7 @@ async fn consul_is_read_with_its_token() {
 }
 
 #[tokio::test]
+#[ignore = "slow: tests/run full runs it"]
 async fn dynamodb_is_read_by_a_user_who_cannot_write() {
     let dynamodb = Dynamodb::start();
     let mut vault = OldVault::start(VERSION, &dynamodb.stanza_for("admin", "")).await;
