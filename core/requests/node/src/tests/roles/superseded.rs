@@ -99,8 +99,6 @@ async fn a_demotion_ends_the_outage_and_permits_a_failback() {
     for kind in Kind::ALL {
         let (mut west, mut east) = pair_of(kind).await;
         let token = log_in(&west).await;
-        // A performance secondary gets no login, so a later write brings it to the last commit.
-        west.write("kv/b", json!({"k": "last"})).await;
         east.catch_up(kind, &west).await;
         supersede(kind, &mut west, &east).await;
 
@@ -111,6 +109,11 @@ async fn a_demotion_ends_the_outage_and_permits_a_failback() {
 
         let demote = format!("sys/replication/{kind}/primary/demote");
         west.call(&demote, &token, json!({})).await.unwrap();
+        if kind == Performance {
+            // The demotion of a performance primary is a commit that the new primary lacks.
+            let update = "sys/replication/performance/secondary/update-primary";
+            west.call(update, &token, json!({})).await.unwrap();
+        }
         west.catch_up(kind, &east).await;
         assert_eq!(west.node.outages(), []);
 
