@@ -156,6 +156,11 @@ async fn a_primary_serves_while_it_asks_and_stops_its_work_when_it_learns() {
     east.restart().await;
     west.until_superseded().await;
     west.clock.advance(Duration::from_secs(1000 * 3600));
+
+    // The worker does not notice the jump of the clock, but it notices a new timer.
+    let (active, now) = (west.active(), west.clock.now());
+    let leases = &active.namespaces.root().access.leases;
+    leases.due(now, 16).iter().for_each(|id| leases.retry_at(id, now));
     timeout(Duration::from_millis(500), database.wait_for_users(0)).await.unwrap_err();
 
     west.write("sys/hold/release", json!({})).await;
