@@ -214,9 +214,12 @@ impl Follower<'_> {
             successor: None,
             ..known.clone()
         };
-        // This is a new primary at an address that no operator has given, so the old addresses are
-        // dropped.
-        if known.primary_id != primary.id && !known.given.contains(address) {
+        // A promoted DR secondary keeps the ID of its performance primary, but begins a new epoch.
+        let is_promoted = known.epoch != primary.epoch && !known.accepts_any_epoch;
+
+        // This is a new primary at an address that no operator has given. The old addresses would
+        // lead to the former primary, which may be promoted for a test later.
+        if (known.primary_id != primary.id || is_promoted) && !known.given.contains(address) {
             own.given = Vec::new();
             own.learned = vec![address.clone()];
         }

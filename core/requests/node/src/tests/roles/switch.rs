@@ -189,6 +189,29 @@ async fn a_dr_secondary_takes_over_the_performance_role_of_its_primary() {
     until("the promoted cluster follows the performance primary", follows).await;
 }
 
+/// The secondary would otherwise follow that cluster when it is promoted for a test.
+#[tokio::test]
+async fn a_performance_secondary_forgets_the_given_address_of_a_former_primary() {
+    let (west, east) = pair().await;
+    let mut south = Site::start("south").await;
+    south.join(Performance, &west).await;
+    let knows_east = async || {
+        let status = south.status(Performance).await;
+        status["known_primary_cluster_addrs"].as_array().unwrap().contains(&json!(east.address))
+    };
+
+    switch(Dr, &west, &east).await;
+    let update = "sys/replication/performance/secondary/update-primary";
+    south.write(update, json!({"update_primary_addrs": [east.address]})).await;
+    south.catch_up(Performance, &east).await;
+    assert!(knows_east().await);
+
+    switch(Dr, &east, &west).await;
+    west.write("kv/a", json!({"k": "second"})).await;
+    south.catch_up(Performance, &west).await;
+    assert!(!knows_east().await);
+}
+
 #[tokio::test]
 async fn performance_clusters_switch_and_keep_their_own_tokens() {
     let (west, mut south) = (Site::start("west").await, Site::start("south").await);
