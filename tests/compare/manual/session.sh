@@ -115,8 +115,10 @@ initialize() {
   [[ $1 != main ]] || post sys/mounts/secret '{"type": "kv", "options": {"version": "2"}}'
 }
 
+enter_key() { post sys/unseal "{\"key\": \"$(<~/key)\"}"; }
+
 unseal() {
-  post sys/unseal "{\"key\": \"$(<~/key)\"}"
+  enter_key
   await is_active
 }
 
@@ -127,6 +129,7 @@ stop() {
 }
 
 is_active() { curl --silent --fail "$VAULT_ADDR/v1/sys/health"; }
+is_superseded() { curl --silent "$VAULT_ADDR/v1/sys/health" | grep superseded; }
 
 # Selects the machine $1, which has an unsealed cluster of its own.
 on() {

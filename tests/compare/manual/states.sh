@@ -41,7 +41,7 @@ policy() {
 prepare_server() {
   case "$1: $EXAMPLE" in
     east:*promote*) once stop west && on east ;;
-    west:*demote*) use west && start west && unseal ;;
+    west:*demote*) use west && start west && enter_key && await is_superseded ;;
     # The page has switched back, but continues with the new cluster.
     new:*-relay*) use old && strongroom operator move -yes -to=https://new.example.com:8200 && use new && cp /tmp/old/root ~ ;;
     old:* | *-to-token=*) on new && cp ~/root new-root.token && on old ;;
