@@ -153,8 +153,8 @@ impl Node {
         }
     }
 
-    /// Stops Raft, because the original answers at `address`. `Storage::health` then reports a
-    /// conflict, which stops the server.
+    /// Stops Raft, because the original runs. `address` is its last known address.
+    /// `Storage::health` then reports a conflict, which stops the server.
     pub(crate) async fn stop_as_clone(&self, address: &str) {
         let verdict = Error::new(ErrorKind::Conflict, explanation(&self.name, address));
         if self.clones.verdict.set(verdict).is_ok() {
@@ -204,11 +204,12 @@ fn wait(peers: &Peers) -> Duration {
     peers.timeout().max(WAIT_MIN)
 }
 
-/// Returns the error text for a clone of the member with this name and recorded address.
+/// Returns the error text for a clone of the member with this name and recorded address. The
+/// original may have left that address since the clone was copied.
 fn explanation(name: &str, address: &str) -> String {
     format!(
-        "this node is a clone of the Raft member \"{name}\": another process with its key answers \
-         at {address}. To add a node, empty the Raft directory, choose another node_id and join \
-         the cluster. To move the member, stop the other process first"
+        "this node is a clone of the Raft member \"{name}\": another process with its key is \
+         running (last known address: {address}). To add a node, empty the Raft directory, choose \
+         another node_id and join the cluster. To move the member, stop the other process first"
     )
 }

@@ -146,6 +146,12 @@ pub(super) fn refuse_other_answers(
         .or_else(|| other_setting(wizard, plan));
     let Some(Difference { question, fact }) = changed else { return Ok(()) };
 
+    if plan.is_test_copy && [AS_ORIGINAL.flag, TEST_COPY.flag].contains(&question.flag) {
+        let problem = "this node is already set up as a test copy; to make it the original, stop \
+                       the old cluster and run \"strongroom operator hold release\"";
+        return Err(answers.refuse(question, problem));
+    }
+
     let then = match question.flag == ADDRESS.flag {
         true => " and add -join with a join token from \"operator peer create -node-id=ID\"",
         false => "",

@@ -39,7 +39,8 @@ async fn a_clone_exits_as_storage_and_as_ha_storage() {
             log.contains(&format!("is a clone of the Raft member \"{}\"", node_id(0))),
             "{log}"
         );
-        assert!(log.contains(&original.link.address()), "{log}");
+        let (_, rest) = log.split_once("last known address: ").expect(&log);
+        assert!(rest.contains(&original.link.address()), "{log}");
     }
 
     cluster.put(0, "kept").await;

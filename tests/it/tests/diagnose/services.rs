@@ -9,6 +9,7 @@ use crate::{
     auto_unseal::kms::Kms,
     cluster::store::{Store, StoreKind},
     dynamodb::Dynamodb,
+    migration::command::{Migration, local},
     support::{FILE, INMEM, TestServer, cluster_listener},
 };
 
@@ -65,6 +66,12 @@ async fn the_check_of_consul_and_its_lock_leaves_no_key() {
     // The stanza offers its lock without ha_enabled.
     check(&stanza).exits_with(1).expect("Check Cluster Address", "fail", "set api_addr");
     assert_eq!(consul.dump(), json!(null));
+
+    // No server starts on the source of a finished migration.
+    let (mut server, _, _) = TestServer::unsealed_with_listener(&stanza, &cluster_listener()).await;
+    assert!(server.stop().success());
+    Migration::new(&consul.stanza(), &local("file", &folder.path().join("new"))).succeeds();
+    check(&format!("{stanza}{API_ADDR}")).expect("Check Storage", "fail", "was migrated");
 }
 
 #[test]

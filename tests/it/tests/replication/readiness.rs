@@ -111,6 +111,6 @@ async fn a_promotion_prints_each_difference_once() {
     east.until(DR, "know the difference", |it| has(&it["readiness"], &["setting"])).await;
     let line = format!("replication promote -yes -dr-token={}", east.operation_token().await);
     let folder = tempfile::tempdir().unwrap();
-    let shown = Shell::new(&east, folder.path()).check(&line, 0, &[]).err;
+    let shown = Shell::new(&east, folder.path()).check(&line, 0, &["To end a test"]).err;
     assert_eq!(shown.matches("default_lease_ttl is 2h").count(), 1, "{shown}");
 }

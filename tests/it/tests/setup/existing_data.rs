@@ -71,6 +71,7 @@ fn the_first_daily_snapshot_has_the_authority() {
     new.json(&["-first", &restore, "-test-copy", &keys, &token]);
     let status = old.run(&new, &["operator", "hold", "status"]);
     assert!(status.contains("is a test copy"), "{status}");
+    new.refuses(&["-first", &restore, "-as-original"], "operator hold release");
     let authority = |node: &Machine| fs::read(node.dir.join("ca.pem")).unwrap();
     assert_eq!(authority(&new), authority(&old.first));
 }

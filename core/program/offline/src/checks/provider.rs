@@ -1,7 +1,8 @@
 //! Checks that a storage, an HA lock or a seal works, without changing stored data.
 
-use std::{collections::BTreeMap, time::Duration};
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
+use barrier::Store;
 use config::{Config, LoadedConfig, Stanza};
 use plugin_api::{
     ErrorKind, Existing, HaLock, Op, Opened, Placement, Properties, Settings, Storage,
@@ -145,7 +146,7 @@ pub(super) fn storage(catalog: &Catalog, config: &Config, time: Duration) -> Fin
         let Opened { storage, ha_lock, .. } = open(&catalog, kind, stanza, &subject).await?;
         let storage = storage.ok_or_else(|| wrong_kind(kind, stanza))?;
         let lock = ha_lock.as_deref();
-        let checked = test_storage(op, &config, &subject, storage.as_ref(), lock, properties).await;
+        let checked = test_storage(op, &config, &subject, &storage, lock, properties).await;
         // The result of the calls says more than an error of `close`.
         drop(storage.close().await);
         checked
@@ -158,13 +159,16 @@ async fn test_storage(
     op: Op,
     config: &Config,
     subject: &str,
-    storage: &dyn Storage,
+    storage: &Arc<dyn Storage>,
     own_lock: Option<&dyn HaLock>,
     properties: Properties,
 ) -> Checked {
     let failed = |error| call_failed(subject, &error);
     storage.health(op).await.map_err(failed)?;
     let is_initialized = storage.get(op, KEYRING).await.map_err(failed)?.is_some();
+    // The server does not start if this check fails, as on the closed source of a migration.
+    let origin = Store::new(Arc::clone(storage)).check_origin().await;
+    origin.map_err(|error| failure(format!("{subject}: {error}")))?;
 
     let own_lock = own_lock.filter(|lock| uses_own_lock(config, *lock));
     if (own_lock.is_some() || config.ha_storage.is_some())

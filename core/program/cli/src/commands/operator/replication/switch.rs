@@ -96,11 +96,17 @@ fn promote(args: &Args) -> Outcome {
         Kind::Dr => format!("update-primary -primary={}", cluster_address(args, &cluster)),
         Kind::Performance => "update-primary TOKEN, with a token from \"add\"".to_owned(),
     };
+    let before = cluster.before.of(kind);
+    let end_of_test = if kind == Kind::Dr && before.is_connected() && !before.demoted {
+        "\n\nTo end a test instead, run \"demote -kind=dr\" and then \"update-primary\" on this cluster."
+    } else {
+        ""
+    };
     let text = format!(
         "Success! This cluster is the {} primary. Next:\n\n  \
          1. Send the clients to this cluster, and keep them away from the former primary.\n  \
          2. On each other secondary:  strongroom operator replication {others}\n  \
-         3. On the former primary:    strongroom operator replication demote -kind={}",
+         3. On the former primary:    strongroom operator replication demote -kind={}{end_of_test}",
         kind.word(),
         kind.name()
     );
