@@ -143,7 +143,7 @@ impl Follower<'_> {
         }
 
         let own =
-            self.store_primary(&records.own, &found.address, &found.secret, &found.primary).await?;
+            self.store_primary(&records.own, &found.entry, &found.secret, &found.primary).await?;
         if is_demoted {
             // The secondaries connect again, and learn the addresses of the new primary.
             self.served_kinds().for_each(|kind| links.state.close_all(kind));

@@ -29,6 +29,8 @@ const CANDIDATES_MAX: usize = 256;
 /// An active node of a primary that has proved the secret.
 pub(super) struct Found {
     pub(super) address: String,
+    /// The address at which the search has reached the cluster. It may lead to a standby.
+    pub(super) entry: String,
     pub(super) secret: LinkSecret,
     pub(super) primary: Primary,
     pub(super) stream: Box<Stream>,
@@ -54,11 +56,15 @@ pub(super) struct Miss {
     pub(super) problem: String,
     /// Addresses that a node with the secret has recommended.
     hints: Vec<String>,
+    /// Whether the hints come from a standby, and so belong to the same cluster.
+    is_standby: bool,
 }
 
 /// An address that the search tries with one secret.
 struct Candidate {
     address: String,
+    /// See [`Found::entry`].
+    entry: String,
     secret: LinkSecret,
     /// Delay before the next attempt.
     pause: Duration,
@@ -162,6 +168,7 @@ impl Search {
 
             self.candidates.push(Candidate {
                 address: address.clone(),
+                entry: address.clone(),
                 secret: secret.clone(),
                 pause: Duration::ZERO,
                 backoff: Backoff::new(PAUSE_MIN, pause_max),
@@ -177,7 +184,10 @@ impl Search {
     pub(super) async fn next(&mut self) -> Result<Found, Miss> {
         while let Some(Attempted { candidate, result }) = self.attempts.next().await {
             match result {
-                Ok(found) => return Ok(found),
+                Ok(found) => {
+                    let entry = self.candidates.get(candidate).map(|it| it.entry.clone());
+                    return Ok(Found { entry: entry.unwrap_or(found.entry), ..found });
+                }
                 Err(miss) => self.retry(candidate, miss),
             }
 
@@ -198,11 +208,17 @@ impl Search {
         let Some(candidate) = self.candidates.get_mut(index) else { return };
         let hints = miss.hints.clone();
         let secret = candidate.secret.clone();
+        let entry = miss.is_standby.then(|| candidate.entry.clone());
         candidate.pause = candidate.backoff.next_pause();
         candidate.last = Some(miss);
 
         self.start(index);
+        let known = self.candidates.len();
         self.add(&hints, &secret);
+
+        if let Some(entry) = entry {
+            self.candidates.iter_mut().skip(known).for_each(|it| it.entry.clone_from(&entry));
+        }
     }
 
     /// Returns the last failure with the highest [`Cause`], or `None` while a candidate has none.
@@ -231,7 +247,7 @@ impl Search {
 
 impl Miss {
     fn new(cause: Cause, problem: String) -> Self {
-        Self { cause, problem, hints: Vec::new() }
+        Self { cause, problem, hints: Vec::new(), is_standby: false }
     }
 }
 
@@ -277,12 +293,14 @@ async fn attempt(
 
     if let Some(Reply::Welcome(primary)) = reply {
         demands.check(&address, &primary)?;
-        return Ok(Found { address, secret, primary: primary.cleaned(), stream });
+        let entry = address.clone();
+        return Ok(Found { address, entry, secret, primary: primary.cleaned(), stream });
     }
 
     let mut miss = miss_from_reply(&address, reply.as_ref(), greeting);
     if let Some(Reply::Standby(hints) | Reply::Secondary(hints)) = &reply {
         miss.hints = usable(hints);
+        miss.is_standby = matches!(reply, Some(Reply::Standby(_)));
     }
     Err(miss)
 }
