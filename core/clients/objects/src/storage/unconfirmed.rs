@@ -5,8 +5,8 @@
 //! until an unconfirmed write of the other kind to the same key can no longer arrive.
 //!
 //! Other nodes do not know these writes. So a write of the write gate's key, which hands the
-//! storage over to another node, waits for all of them. A late heartbeat does no harm, because any
-//! node may write that key.
+//! storage over to another node, waits for all of them. A late put of the heartbeat does no harm,
+//! because any node may write that key.
 
 use std::{
     collections::HashMap,
@@ -59,7 +59,7 @@ impl Unconfirmed {
                 let deadlines = self.arrival_deadlines.lock();
                 deadlines
                     .iter()
-                    .filter(|(id, _)| id.key != HEARTBEAT_KEY)
+                    .filter(|(id, _)| id.is_deletion || id.key != HEARTBEAT_KEY)
                     .map(|(_, end)| *end)
                     .max()
             }
