@@ -42,8 +42,8 @@ impl Objects {
         let has_lock = cloud == Cloud::Gcs && stanza.is_ha_enabled();
         let may_hide_objects = cloud == Cloud::S3 && stanza.get("endpoint").is_some();
 
-        // Vault reaches an emulator of Azure with the setting `testHost`.
-        let emulator = stanza.get("testHost").zip(stanza.get("accountName"));
+        // Vault reaches an emulator of Azure with the setting `testHost`. The parser lowercases it.
+        let emulator = stanza.get("testhost").zip(stanza.get("accountName"));
         let endpoint = emulator.map(|(host, account)| format!("http://{host}/{account}"));
         // The client takes the settings that it knows, and leaves the others.
         let mut settings = stanza.settings;
