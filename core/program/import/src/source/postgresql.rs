@@ -83,7 +83,8 @@ impl Postgresql {
 
     /// Returns the name of the table of locks, if the table exists.
     async fn lock_table(&self, transaction: &Transaction) -> Result<Option<String>> {
-        let configured = self.stanza.get("ha_table").or_else(|| self.stanza.get("haTable"));
+        // The parser lowercases Vault's other name, `haTable`.
+        let configured = self.stanza.get("ha_table").or_else(|| self.stanza.get("hatable"));
         let entries = self.entry_table(transaction).await?;
         let paired = DEFAULTS.iter().find(|tables| Some(tables.entries) == entries.as_deref());
         let candidates = match configured.or(paired.map(|tables| tables.locks)) {
