@@ -130,6 +130,26 @@ impl Node {
         let _ = timeout(pause, winner_is_active).await;
     }
 
+    /// Fails if a cluster behind a write gate is active on the storage of this single server. Opening
+    /// the barrier would otherwise replay the journal records of that cluster's running commits.
+    pub(super) async fn refuse_replay_beside_cluster(
+        &self,
+        keys: &seal::UnsealedKeys,
+    ) -> Result<()> {
+        let Some(gate) = &self.unused_gate else { return Ok(()) };
+
+        // Behind a gate, a barrier opens without a write. The caller's attempt reports any failure.
+        let store = self.facts.store.clone().behind(Some(Arc::clone(gate)));
+        let Ok(barrier) = barrier::Barrier::open(store, &keys.root_key).await else {
+            return Ok(());
+        };
+
+        let reader = Unsealed::new(barrier, None);
+        let refusal = self.refuse_beside_cluster(&reader).await;
+        reader.barrier.seal();
+        refusal
+    }
+
     /// Fails if a node of a cluster is active on the storage of this single server.
     pub(super) async fn refuse_beside_cluster(&self, unsealed: &Arc<Unsealed>) -> Result<()> {
         if !self.facts.may_have_rival() {

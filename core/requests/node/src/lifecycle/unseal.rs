@@ -369,6 +369,8 @@ impl Node {
         keys: seal::UnsealedKeys,
         main_seal: MainSeal,
     ) -> Result<()> {
+        self.refuse_replay_beside_cluster(&keys).await?;
+
         let barrier = Barrier::open(self.facts.store.clone(), &keys.root_key).await;
         let unsealed = Unsealed::new(barrier.map_err(barrier_error)?, keys.seal_key);
         match main_seal {

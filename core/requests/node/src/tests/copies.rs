@@ -6,9 +6,11 @@ use activation::storage_calls::op;
 use async_trait::async_trait;
 use bytes::Bytes;
 use parking_lot::Mutex;
-use plugin_api::{Placement, Storage};
+use plugin_api::{
+    Capabilities, Check, Entry, Op, Page, Placement, Properties, Storage, Version, Write,
+};
 use seal::Protection;
-use storage::{EntryScan, InmemLock};
+use storage::{EntryScan, InmemLock, WriteGate};
 
 use crate::{
     ClusterSecret, Fault, HealthState, Lock, NoAnswer, Node, NodeCaller,
@@ -174,4 +176,57 @@ async fn a_standby_names_a_stranger_with_its_lock_and_takes_over_when_it_leaves(
     held.release().await;
     until_active(&standby).await;
     assert_eq!(standby.node.outages(), []);
+}
+
+/// A storage that hides its batches and checks, so that a cluster on it needs a write gate.
+struct WithoutChecks(Arc<FlakyStorage>);
+
+#[async_trait]
+impl Storage for WithoutChecks {
+    fn capabilities(&self) -> Capabilities {
+        Capabilities::basic()
+    }
+
+    async fn get(&self, op: Op, key: &str) -> plugin_api::Result<Option<Entry>> {
+        self.0.get(op, key).await
+    }
+
+    async fn list(
+        &self,
+        op: Op,
+        prefix: &str,
+        after: &str,
+        limit: usize,
+    ) -> plugin_api::Result<Page> {
+        self.0.list(op, prefix, after, limit).await
+    }
+
+    async fn apply(
+        &self,
+        op: Op,
+        checks: &[Check],
+        writes: &[Write],
+    ) -> plugin_api::Result<Vec<Version>> {
+        self.0.apply(op, checks, writes).await
+    }
+}
+
+#[tokio::test]
+async fn a_server_without_a_lock_leaves_the_unfinished_work_of_a_cluster_alone() {
+    let original = Original::start().await;
+    let storage: Arc<dyn Storage> = Arc::new(WithoutChecks(original.server.storage.clone()));
+
+    let mut components = Server::components(storage.clone(), Protection::shamir());
+    components.gate = WriteGate::new(&storage, Properties::new(Placement::Shared));
+    components.caller = Some(original.network.clone());
+    components.settings.storage_placement = Placement::Shared;
+    let single = original.server.with_node(Node::start(components).await.unwrap());
+
+    // This is the last step of a change of the root key, which an unseal would complete.
+    let keyring = storage.get(op(), "core/keyring").await.unwrap().unwrap();
+    storage.put(op(), "core/keyring-next", keyring.value).await.unwrap();
+
+    let error = single.unseal().await.unwrap_err();
+    assert!(error.public.contains("this server has no HA lock"), "{error}");
+    assert!(storage.get(op(), "core/keyring-next").await.unwrap().is_some());
 }

@@ -36,6 +36,11 @@ pub fn unsealed_period(facts: &Facts) -> Option<UnsealedPeriod> {
 /// cluster.
 pub async fn cluster_secret(facts: &Facts) -> Result<Option<ClusterSecret>> {
     let Some(unsealed) = facts.state.load().unsealed().cloned() else { return Ok(None) };
+    stored_secret(&unsealed).await
+}
+
+/// Reads the cluster's secret with the keys of a node, whatever its state is.
+pub(crate) async fn stored_secret(unsealed: &Unsealed) -> Result<Option<ClusterSecret>> {
     let stored = unsealed.barrier.get(leader::CLUSTER_SECRET).await.map_err(mount::translate)?;
     let Some(stored) = stored else { return Ok(None) };
 

@@ -13,7 +13,7 @@ use tokio::time::timeout;
 use super::{LockName, caller::NoAnswer, original, own_lock};
 use crate::{
     cluster::{connections, lock_cluster},
-    facts::Facts,
+    facts::{Facts, state::Unsealed},
 };
 
 /// Time limit of a question. It includes a new connection, and a write of the other node.
@@ -98,13 +98,25 @@ pub(crate) async fn ask(
     address: &str,
     question: &Question,
 ) -> Result<Answer, NoAnswer> {
+    let unsealed = facts.state.load().unsealed().cloned();
+    let unsealed = unsealed.ok_or_else(|| NoAnswer::Refused("this node is sealed".into()))?;
+    ask_with(facts, &unsealed, address, question).await
+}
+
+/// Works like [`ask`] with the given keys. A single server asks before its unseal is complete.
+pub(super) async fn ask_with(
+    facts: &Facts,
+    unsealed: &Unsealed,
+    address: &str,
+    question: &Question,
+) -> Result<Answer, NoAnswer> {
     let is_other_node = !address.is_empty() && address != facts.settings.identity.cluster_addr;
     let Some(caller) = facts.caller.as_ref().filter(|_| is_other_node) else {
         let text = format!("{address} is no cluster port of another node; check each cluster_addr");
         return Err(NoAnswer::Refused(text));
     };
 
-    let secret = connections::cluster_secret(facts).await;
+    let secret = connections::stored_secret(unsealed).await;
     let secret = secret.map_err(|error| NoAnswer::Silent(error.to_string()))?;
     let secret = secret.ok_or_else(|| NoAnswer::Refused("no node has been active yet".into()))?;
 

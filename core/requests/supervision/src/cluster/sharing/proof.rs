@@ -13,7 +13,7 @@ use tokio::time::sleep;
 use super::{
     LockName,
     caller::NoAnswer,
-    inquiry::{Answer, HeartbeatWrite, Question, ask},
+    inquiry::{Answer, HeartbeatWrite, Question, ask, ask_with},
     match_lock, match_record, original,
     turn::is_overdue,
 };
@@ -140,7 +140,7 @@ pub(crate) async fn prove_storage(
     let mut own_value = None;
     let mut last_miss = None;
     for _ in 0..ATTEMPTS_MAX {
-        let answer = match ask(facts, address, &Question::Heartbeat).await {
+        let answer = match ask_with(facts, unsealed, address, &Question::Heartbeat).await {
             Ok(answer) if answer.is_active() => answer,
             Ok(_) => return Proof::Failed(not_active(facts, address)),
             Err(NoAnswer::Refused(why) | NoAnswer::Silent(why) | NoAnswer::Rejected(why)) => {
