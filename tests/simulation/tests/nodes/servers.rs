@@ -310,6 +310,7 @@ impl Servers {
             (Backend::Shared { unfenced, .. }, None) => {
                 if let Some(ability) = unfenced {
                     storage = Unfenced::connect(Remote::clone(&remote), *ability);
+                    gate = WriteGate::new(&storage, ability.properties());
                 }
                 None
             }
@@ -341,7 +342,9 @@ impl Servers {
             }
         };
 
-        let stack = storage::stack(gate.clone().map_or(storage, |gate| gate), &layers);
+        // As in the server, the gate wraps the storage only if there is an HA lock.
+        let used_gate = gate.clone().filter(|_| lock.is_some());
+        let stack = storage::stack(used_gate.map_or(storage, |gate| gate), &layers);
         NodeComponents {
             backup: node::BackupSettings::default(),
             storage: stack.storage(),
