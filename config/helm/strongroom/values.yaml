@@ -21,13 +21,17 @@ tls:
   # Sends tokens and secrets over the network as plain text.
   disable: false
 
-# Seal stanzas. Without one, you unseal each pod with the unseal keys after each start. The settings
-# are stored in a ConfigMap, so pass credentials with extraEnv or extraVolumes.
+# Seal stanzas. Without one, the cluster has unseal keys. The settings are stored in a ConfigMap, so
+# pass credentials with extraEnv or extraVolumes.
 seals: []
 #  - type: awskms
 #    settings:
 #      region: eu-west-1
 #      kms_key_id: alias/strongroom
+
+# With unseal keys: whether the active node unseals a restarted pod. A current copy of a pod's volume,
+# together with access to the cluster port, can then yield all keys.
+unsealFromPeers: false
 
 # Whether the nodes serve the web UI at /ui/.
 ui: true

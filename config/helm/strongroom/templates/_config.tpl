@@ -37,6 +37,10 @@ seal {{ quote .type }} {
   {{- end }}
 }
 {{- end }}
+{{- if .Values.unsealFromPeers }}
+
+unseal_from_peers = true
+{{- end }}
 
 service_registration "kubernetes" {}
 {{- if .Values.ui }}

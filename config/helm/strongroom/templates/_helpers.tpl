@@ -14,6 +14,11 @@
 {{ ternary "http" "https" .Values.tls.disable }}
 {{- end }}
 
+{{/* Not empty if the pods have a seal other than Shamir. */}}
+{{- define "strongroom.hasAutoUnseal" -}}
+{{- range .Values.seals }}{{ if ne .type "shamir" }}true{{ end }}{{ end -}}
+{{- end }}
+
 {{- define "strongroom.selector" -}}
 app.kubernetes.io/name: strongroom
 app.kubernetes.io/instance: {{ .Release.Name | quote }}

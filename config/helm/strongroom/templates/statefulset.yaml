@@ -5,6 +5,9 @@
 {{- if not (or $tls.disable $tls.secretName) -}}
 {{- fail "set tls.secretName to a Secret with the certificate of the nodes, or set tls.disable=true" -}}
 {{- end -}}
+{{- if and .Values.unsealFromPeers (include "strongroom.hasAutoUnseal" .) -}}
+{{- fail "unsealFromPeers works only with unseal keys; remove either this value or the auto-unseal entries in seals" -}}
+{{- end -}}
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:

@@ -46,6 +46,11 @@ fn wrong_values_are_refused() {
         (json!({"image": "i", "tls": plain, "replica": 3}), "replica"),
         (json!({"image": "i", "tls": plain, "replicas": 0}), "replicas"),
         (json!({"image": "i", "tls": plain, "seals": [{"settings": {}}]}), "type"),
+        (json!({"image": "i", "tls": plain, "unsealFromPeers": "yes"}), "unsealFromPeers"),
+        (
+            json!({"image": "i", "tls": plain, "unsealFromPeers": true, "seals": [{"type": "awskms"}]}),
+            "works only with unseal keys",
+        ),
     ] {
         let error = helm(&["template"], &values, None).unwrap_err();
         assert!(error.contains(want), "{values}: {error}");
@@ -63,6 +68,24 @@ fn other_values_give_a_valid_configuration() {
     let all = helm(&["template"], &values, None).unwrap();
     assert!(!all.contains("PodDisruptionBudget") && !all.contains("/tls"), "{all}");
     assert!(!all.contains("ClusterRole"), "{all}");
+
+    let config = load(&all);
+    assert_eq!(config.max_lease_ttl, Duration::from_secs(60));
+    assert!(config.listeners[0].tls.is_none() && config.seals.len() == 1);
+    assert!(!config.unseal_from_peers);
+}
+
+#[test]
+fn pods_can_unseal_each_other() {
+    let values = json!({"image": "i", "tls": {"disable": true}, "unsealFromPeers": true});
+    let all = helm(&["install", "--dry-run=client", "test"], &values, None).unwrap();
+
+    assert!(load(&all).unseal_from_peers);
+    assert!(all.contains("Unseal each pod once."), "{all}");
+}
+
+/// Loads the configuration files in the output of Helm, which must cause no warning.
+fn load(all: &str) -> Config {
     let (_, rest) = all.split_once("server.hcl: |\n").unwrap();
     let folder = TempDir::new().unwrap();
     let file = folder.path().join("server.hcl");
@@ -73,8 +96,7 @@ fn other_values_give_a_valid_configuration() {
     fs::write(&extra_file, serde_json::from_str::<String>(extra).unwrap()).unwrap();
     let loaded = Config::load(&[file, extra_file], &env).unwrap();
     assert_eq!(loaded.warnings, [""; 0]);
-    assert_eq!(loaded.config.max_lease_ttl, Duration::from_secs(60));
-    assert!(loaded.config.listeners[0].tls.is_none() && loaded.config.seals.len() == 1);
+    loaded.config
 }
 
 /// Installs the chart into a namespace that admits only pods with the strictest security settings.
