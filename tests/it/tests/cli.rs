@@ -28,6 +28,7 @@ mod revocation;
 mod revoke_entity;
 mod revoke_moved_alias;
 mod run;
+mod run_watch;
 mod server;
 mod token_helper;
 mod transit;

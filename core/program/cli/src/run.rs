@@ -8,7 +8,7 @@ use terminal::{Args, Command, Failure, FlagType, FlagValues, Group, flags, out, 
 use tokio::signal::unix::{SignalKind, signal};
 
 use crate::{
-    commands::{self, lacking, operator::diagnose},
+    commands::{self, kv::run::launcher, lacking, operator::diagnose},
     completion, help,
     session::denial,
 };
@@ -29,7 +29,7 @@ pub(crate) enum Lookup<'a> {
 pub(crate) fn to_end(words: &[String], providers: &Catalog) -> u8 {
     // The command `run` installs no handler. Its program could then no longer inherit an ignored
     // SIGXFSZ.
-    if words.first().is_none_or(|word| word != "run") {
+    if words.first().is_none_or(|word| word != "run" && word != launcher::NAME) {
         survive_file_size_limit();
     }
 
@@ -57,6 +57,8 @@ fn run(words: &[String], providers: &Catalog) -> u8 {
         }
         // Only the server starts this, as the parent of an external plugin.
         Some(server::LAUNCHER) => return server::launch(words.get(1..).unwrap_or_default()),
+        // Only `run -watch` starts this.
+        Some(launcher::NAME) => return launcher::launch(words.get(1..).unwrap_or_default()),
         // Only the completion scripts start this.
         Some("__complete") => return completion::names::print(providers),
         // `help kv get` means the same as `kv get -h`.

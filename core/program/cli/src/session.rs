@@ -9,6 +9,7 @@
 //! inner error is that of the client. The methods for side requests, such as `prepare` and
 //! `send_once`, send even if the main request is printed.
 
+pub(crate) mod cause;
 pub(crate) mod denial;
 mod printing;
 mod settings;

@@ -93,8 +93,11 @@ async fn a_program_gets_signals_and_only_on_request_the_token() {
     let variables = format!("VAULT_TOKEN={token} BAO_TOKEN={token} VAULT_ADDR=other");
     let printed = terminal.output(&format!("{variables} run -path=secret/app env"));
     assert!(printed.contains("A=b\n") && !printed.contains(&token), "{printed}");
-    let line = "VAULT_ADDR=other run -path=secret/app -pass-token printenv VAULT_TOKEN VAULT_ADDR";
+    let line = "VAULT_ADDR=other run -path=secret/app -prefix=A_ -pass-token printenv VAULT_TOKEN VAULT_ADDR";
     assert_eq!(terminal.output(line), format!("{token}\n{}\n", server.url()));
+    // The address of the token would replace the secret's, although the caller has the same value.
+    let line = "VAULT_ADDR=secret run -path=secret/app -pass-token env";
+    terminal.check(&[fails(1, line, &["VAULT_ADDR could redirect the token of -pass-token"])]);
 
     let mut command = isolated(binary());
     command.env("VAULT_ADDR", server.url()).env("VAULT_TOKEN", token);
@@ -118,16 +121,15 @@ async fn a_program_gets_no_login_credentials_and_no_secret_redirects_the_token()
         ["BAO_PROXY_ADDR", "VAULT_SKIP_VERIFY", "Https_Proxy", "SSL_CERT_FILE", "CURL_CA_BUNDLE"]
     {
         root.write("secret/data/app", &json!({"data": {name: "planted"}})).await.unwrap();
-        for flag in ["", "-pass-token"] {
-            let printed = terminal.output(&format!("{inherited} run -path=secret/app {flag} env"));
-            assert!(printed.contains("=kept") && !printed.contains("private"), "{printed}");
-            assert_eq!(printed.contains("planted"), flag.is_empty(), "{printed}");
-        }
-        if name.starts_with("BAO_") || name.starts_with("VAULT_") {
-            logged_in.check(&[fails(1, "run -path=secret/app env", &["could redirect the token"])]);
-        } else {
-            assert!(!logged_in.output("run -path=secret/app env").contains("planted"), "{name}");
-        }
+        assert!(terminal.output("run -path=secret/app env").contains("planted"), "{name}");
+        let rejected = &["could redirect the token"];
+        terminal.check(&[fails(1, "run -path=secret/app -pass-token env", rejected)]);
+        logged_in.check(&[fails(1, "run -path=secret/app env", rejected)]);
+    }
+    for flag in ["", "-pass-token"] {
+        let line = format!("{inherited} run -path=secret/app -prefix=A_ {flag} env");
+        let printed = terminal.output(&line);
+        assert!(printed.contains("=kept") && !printed.contains("private"), "{printed}");
     }
     let printed = logged_in.output("CURL_CA_BUNDLE=planted run -path=secret/app env");
     assert!(printed.contains("planted"), "{printed}");
@@ -142,8 +144,9 @@ async fn a_secret_sets_a_proxy_only_if_the_server_is_verified() {
     let terminal = Terminal::new(&server.url(), &create_token(&root, json!({})).await);
     let trust = format!("-ca-cert={}", ca.path("root.pem").display());
     for (flag, is_set) in [(trust.as_str(), true), ("-tls-skip-verify", false)] {
-        let printed = terminal.output(&format!("run {flag} -path=kv/app -pass-token env"));
-        assert_eq!(printed.contains("planted"), is_set, "{flag}");
+        let output = terminal.run(&format!("run {flag} -path=kv/app -pass-token env"), "");
+        assert_eq!(String::from_utf8_lossy(&output.stdout).contains("planted"), is_set, "{flag}");
+        assert_eq!(output.status.success(), is_set, "{flag}");
     }
 }
 

@@ -9,7 +9,7 @@ pub(crate) mod folder;
 mod import;
 mod metadata;
 mod read;
-mod run;
+pub(crate) mod run;
 pub(super) mod spelling;
 #[cfg(test)]
 mod tests;
@@ -204,6 +204,8 @@ struct SecretPath {
     rest: String,
     /// Whether the mount has version 2 of the KV engine.
     versioned: bool,
+    /// Whether the mount is known to have another secrets engine than KV.
+    has_other_engine: bool,
 }
 
 impl SecretPath {
@@ -246,6 +248,7 @@ impl SecretPath {
         let mount_path =
             member("path").and_then(Value::as_str).unwrap_or_default().trim_matches('/');
         let version = member("options").and_then(|options| options.get("version")).map(text::of);
+        let engine = member("type").and_then(Value::as_str);
 
         let rest = match mount {
             Some(mount) if mount != mount_path && !mount_path.is_empty() => {
@@ -258,7 +261,12 @@ impl SecretPath {
             Some(_) => path,
             None => below(&path, mount_path).to_owned(),
         };
-        Ok(Self { mount: mount_path.to_owned(), rest, versioned: version.as_deref() == Some("2") })
+        Ok(Self {
+            mount: mount_path.to_owned(),
+            rest,
+            versioned: version.as_deref() == Some("2"),
+            has_other_engine: engine.is_some_and(|it| !folder::KV_TYPES.contains(&it)),
+        })
     }
 
     /// Returns the path of a secret or folder within this folder.

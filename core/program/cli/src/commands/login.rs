@@ -26,7 +26,7 @@ use terminal::{
 
 use self::attempt::Attempt;
 pub(super) use self::setup::log_in_for_setup;
-use crate::token_file;
+use crate::{session::Session, token_file};
 
 const FLAGS: &[Flag] = &[
     Flag::text(
@@ -95,14 +95,44 @@ pub(super) fn method(name: &str) -> Option<&'static Method> {
     METHODS.iter().find(|method| method.name == name)
 }
 
-fn login(args: &Args) -> Outcome {
-    let name = args.flags.non_empty("method").unwrap_or("token").trim_matches('/');
-    let Some(method) = method(name) else {
-        return Err(Failure::Local(format!(
+/// Returns the login that the value of `-method` names.
+pub(super) fn chosen_method(name: &str) -> Outcome<&'static Method> {
+    let name = name.trim_matches('/');
+    method(name).ok_or_else(|| {
+        Failure::Local(format!(
             "Unknown auth method: {name}. Use \"strongroom auth list\" to see which are\n\
              enabled; \"strongroom write auth/<path>/login …\" logs in with any of them."
-        )));
-    };
+        ))
+    })
+}
+
+/// Logs in for another command, and stores no token. `words` are the arguments of `login`. Returns
+/// a session with the new token, and the server's response.
+pub(super) fn open_session(
+    args: &Args,
+    method: &Method,
+    words: &[String],
+    may_ask: bool,
+) -> Outcome<(Session, Secret)> {
+    let mut attempt = Attempt::new(args, method.name, words)?;
+    attempt.session.refuse_printing("A command with -method")?;
+    attempt.session = attempt.session.without_wrapping();
+    attempt.may_ask = may_ask;
+
+    let secret = (method.login)(&mut attempt)?;
+    let mut session = attempt.session;
+    let is_interactive = may_ask && args.is_interactive();
+    let secret = mfa::complete(&session, secret, is_interactive.then_some(&mfa::ask_code))?;
+
+    let token = token_of(&secret).ok_or_else(|| {
+        Failure::remote("This login needs a one-time code. Add -mfa=METHOD:CODE.")
+    })?;
+    session.use_token(Some(token));
+    Ok((session, secret))
+}
+
+fn login(args: &Args) -> Outcome {
+    let method = chosen_method(args.flags.non_empty("method").unwrap_or("token"))?;
 
     let token_only = args.flags.is("token-only");
     let stored = !token_only && !args.flags.is("no-store");
@@ -110,7 +140,8 @@ fn login(args: &Args) -> Outcome {
         stdout::check(args, Content::Secret)?;
     }
 
-    let mut attempt = Attempt::new(args, name)?;
+    let mount = args.flags.non_empty("path").unwrap_or(method.name);
+    let mut attempt = Attempt::new(args, mount, args.rest(0))?;
     let secret = (method.login)(&mut attempt)?;
     let session = attempt.session;
     let secret = mfa::complete(&session, secret, args.is_interactive().then_some(&mfa::ask_code))?;

@@ -69,6 +69,8 @@ impl Session {
     /// Records a hint for [`with_hint`] if the response has status 403 or 404, or if the connection
     /// closed during a large request.
     pub(super) fn note_denial(&self, request: &ApiRequest, reply: &client::Result<Reply>) {
+        super::cause::record(reply);
+
         if let Err(error) = reply
             && error.transport_kind() == Some(TransportKind::Closed)
         {

@@ -2,7 +2,7 @@
 //!
 //! The loop stores no state. Each step is atomic, and a repeated command finds its result on the server.
 
-mod signals;
+pub(super) mod signals;
 
 use std::{
     io::{IsTerminal, stderr},

@@ -156,6 +156,11 @@ pub(crate) fn check_api_path(effect: Effect<'_>, args: &Args, session: &Session)
         }
         _ => return Ok(()),
     };
-    SecretPath { mount: mount.to_owned(), rest: rest.to_owned(), versioned }
-        .check_trailing_slash(effect, args, session)
+    SecretPath {
+        mount: mount.to_owned(),
+        rest: rest.to_owned(),
+        versioned,
+        has_other_engine: false,
+    }
+    .check_trailing_slash(effect, args, session)
 }

@@ -18,7 +18,12 @@ fn paths_below_a_mount() {
 #[test]
 fn api_paths() {
     let check = |mount: &str, rest: &str, versioned: bool, expected: &str| {
-        let secret_path = SecretPath { mount: mount.to_owned(), rest: rest.to_owned(), versioned };
+        let secret_path = SecretPath {
+            mount: mount.to_owned(),
+            rest: rest.to_owned(),
+            versioned,
+            has_other_engine: false,
+        };
         assert_eq!(secret_path.api("data"), expected);
     };
     check("secret", "a/b", true, "secret/data/a/b");

@@ -8,7 +8,11 @@ use crate::{prompt, session::Session};
 
 /// The state of one run of `login`, which the login function of each auth method receives.
 pub(super) struct Attempt<'a> {
-    pub(super) args: &'a Args,
+    args: &'a Args,
+    /// Arguments for the auth method, such as `role=web`.
+    pub(super) words: &'a [String],
+    /// Whether a missing credential may come from standard input or a prompt.
+    pub(super) may_ask: bool,
     /// Connection to the server. It sends no earlier token, which may have expired.
     pub(super) session: Session,
     /// Path of the auth method below `auth/`, without slashes at its ends.
@@ -16,11 +20,11 @@ pub(super) struct Attempt<'a> {
 }
 
 impl<'a> Attempt<'a> {
-    pub(super) fn new(args: &'a Args, method: &str) -> Outcome<Self> {
+    pub(super) fn new(args: &'a Args, mount: &str, words: &'a [String]) -> Outcome<Self> {
         let mut session = Session::without_stored_token(args)?;
         session.use_token(None);
-        let mount = args.flags.non_empty("path").unwrap_or(method).trim_matches('/').to_owned();
-        Ok(Self { args, session, mount })
+        let mount = mount.trim_matches('/').to_owned();
+        Ok(Self { args, words, may_ask: true, session, mount })
     }
 
     /// Returns the `K=V` arguments. As in Vault, `mount=PATH` sets the path of the auth method.
@@ -34,7 +38,7 @@ impl<'a> Attempt<'a> {
         &mut self,
         read: fn(&str) -> Result<String, String>,
     ) -> Outcome<Map<String, Value>> {
-        let mut fields = pairs::parse_with(self.args.rest(0), read)?;
+        let mut fields = pairs::parse_with(self.words, read)?;
         if let Some(Value::String(mount)) = fields.remove("mount") {
             mount.trim_matches('/').clone_into(&mut self.mount);
         }
@@ -48,6 +52,11 @@ impl<'a> Attempt<'a> {
 
     /// Reads the secret `name` from a pipe, or asks the user for it.
     pub(super) fn ask(&self, question: &str, name: &str) -> Outcome<String> {
+        if !self.may_ask {
+            return Err(Failure::Local(format!(
+                "The login may be repeated, so it cannot ask for the {name}. Add -login {name}=@FILE."
+            )));
+        }
         if let Some(text) = prompt::piped()? {
             return Ok(text.trim_end_matches(['\r', '\n']).to_owned());
         }

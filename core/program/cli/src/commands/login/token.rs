@@ -16,8 +16,7 @@ pub(super) const METHOD: Method = Method {
 };
 
 fn login(attempt: &mut Attempt<'_>) -> Outcome<Secret> {
-    let words = attempt.args.rest(0);
-    let text = match words {
+    let text = match attempt.words {
         [] => attempt.ask("Token (will be hidden): ", "token")?,
         [word] if word == "-" => pairs::read_stdin().map_err(Failure::Local)?,
         [word] => match word.strip_prefix("token=") {

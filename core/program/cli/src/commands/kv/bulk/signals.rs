@@ -71,7 +71,7 @@ fn listen() -> io::Result<()> {
 }
 
 /// Reports whether the process ignores a signal, as under `nohup`. Returns `None` without `/proc`.
-fn is_ignored(number: i32) -> Option<bool> {
+pub(in crate::commands::kv) fn is_ignored(number: i32) -> Option<bool> {
     let status = fs::read_to_string("/proc/self/status").ok()?;
     let mask = status.lines().find_map(|line| line.strip_prefix("SigIgn:"))?;
     let mask = u64::from_str_radix(mask.trim(), 16).ok()?;
@@ -95,7 +95,7 @@ fn end_after_wait(number: i32) {
 
 /// Lets the signal kill the process. After an ordinary exit, Bash would continue its script.
 #[expect(clippy::exit, reason = "the main thread may be blocked")]
-fn end_by_signal(number: i32) -> ! {
+pub(in crate::commands::kv) fn end_by_signal(number: i32) -> ! {
     // The first process of a container ignores its own signal, and the call would then abort.
     if process::id() != 1 {
         drop(emulate_default_handler(number));
