@@ -100,6 +100,18 @@ servers() {
     # nss_wrapper gives sshd the accounts of a test instead of those of the machine.
     wrap sshd usr/sbin/sshd 'export LD_PRELOAD=libnss_wrapper.so'
   fi
+  tang_programs
+}
+
+# Unpacks the Tang server and its client Clevis. Their scripts find each other and the program jose in PATH.
+tang_programs() {
+  local file files=(usr/bin/{clevis,tang-show-keys} usr/libexec/tangd{-keygen,-rotate-keys,})
+  [ ! -e "$DEBIAN/wrappers/tangd" ] || return 0
+  if unpack tang tang-common clevis; then
+    for file in "${files[@]}"; do wrap "${file##*/}" "$file" "export PATH=${DEBIAN@Q}/usr/bin:\$PATH"; done
+  else
+    for file in "${files[@]}"; do stand_in "${file##*/}" "$(from_apt "Tang and Clevis" "tang clevis")"; done
+  fi
 }
 
 conda_programs() {

@@ -15,5 +15,6 @@ mod restart;
 mod retries;
 mod self_init;
 mod services;
+mod tang;
 mod tpm;
 mod variables;

@@ -39,6 +39,7 @@ pub mod reverse_proxy;
 pub mod slapd;
 pub mod sshd;
 pub mod system;
+pub mod tang;
 pub mod vault;
 
 use std::{

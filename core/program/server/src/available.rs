@@ -23,7 +23,7 @@ const CLUSTERED_LOCK: &str =
     "The nodes elect the active one themselves. Failover needs three nodes.";
 const SHAMIR: Declaration = Declaration::new("People enter unseal keys after each start.", &[]);
 /// The order in which providers are offered. The recommended ones come first, and unlisted ones last.
-const ORDER: [&str; 18] = [
+const ORDER: [&str; 19] = [
     "raft",
     "postgresql",
     "etcd",
@@ -40,6 +40,7 @@ const ORDER: [&str; 18] = [
     "azurekeyvault",
     "gcpckms",
     "transit",
+    "tang",
     "pkcs11",
     "static",
 ];
@@ -93,6 +94,21 @@ pub fn available_providers(
         it.kind != ProviderKind::Storage || it.properties.placement != Placement::Memory
     });
     all
+}
+
+/// Returns the thumbprints that the Tang server at `url` claims for its signing keys. The list is
+/// never empty. Anybody on the network can forge the response, so a person must confirm it.
+#[cfg(feature = "tang")]
+pub async fn tang_thumbprints(url: &str) -> plugin_api::Result<Vec<String>> {
+    let environment = std::sync::Arc::new(plugin_api::variables::get);
+    seal_tang::TangProvider::new(environment).thumbprints(url).await
+}
+
+/// Fails, because this build has no client of Tang.
+#[cfg(not(feature = "tang"))]
+pub async fn tang_thumbprints(_url: &str) -> plugin_api::Result<Vec<String>> {
+    let message = "this binary cannot fetch the thumbprint; take it from \"tang-show-keys\"";
+    Err(plugin_api::Error::new(plugin_api::ErrorKind::Unsupported, message))
 }
 
 /// Adds the providers whose names are not taken.

@@ -60,7 +60,10 @@ pub use plugin_host::{Catalog, ProviderKind, hcl_string};
 pub use safety_folders::safety_folders;
 
 pub use crate::{
-    available::{KEY_VAULT_CERTIFICATE_SETTINGS, PluginCopy, ProviderInfo, available_providers},
+    available::{
+        KEY_VAULT_CERTIFICATE_SETTINGS, PluginCopy, ProviderInfo, available_providers,
+        tang_thumbprints,
+    },
     cloud_keys::key_grant_settings,
     dev::{
         DevServer,

@@ -20,7 +20,7 @@ mod tests;
 const OPTIONAL: [(ProviderKind, &[&str]); 3] = [
     (Storage, &["consul", "dynamodb", "etcd", "postgresql", "mysql", "raft", "s3", "azure", "gcs"]),
     (HaLock, &["consul", "dynamodb", "etcd", "postgresql", "mysql", "kubernetes"]),
-    (Seal, &["awskms", "azurekeyvault", "gcpckms", "pkcs11", "transit"]),
+    (Seal, &["awskms", "azurekeyvault", "gcpckms", "pkcs11", "tang", "transit"]),
 ];
 
 /// Storage backends of Vault that no build has, and that `operator import` cannot read.
@@ -82,6 +82,8 @@ fn providers_in(environment: &EnvironmentLookup) -> Vec<Bundled> {
     add(&[Seal], Arc::new(seal_gcpckms::GcpKmsProvider::new(environment.clone())));
     #[cfg(feature = "transit")]
     add(&[Seal], Arc::new(seal_transit::TransitProvider::new(environment.clone())));
+    #[cfg(feature = "tang")]
+    add(&[Seal], Arc::new(seal_tang::TangProvider::new(environment.clone())));
     #[cfg(feature = "pkcs11")]
     add(&[Seal], Arc::new(seal_pkcs11::Pkcs11Provider::new(environment.clone())));
 

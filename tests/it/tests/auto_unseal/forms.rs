@@ -4,7 +4,7 @@
 use std::{fs, path::Path, process::Command};
 
 use tempfile::TempDir;
-use testkit::build;
+use testkit::{build, tang::Tang};
 
 use super::{granted_keys, hsm, kms::Kms, services::Service};
 use crate::support::{Variables, binary, repository};
@@ -34,6 +34,13 @@ async fn transit_and_gcpckms_conform_as_native_libraries() {
     let (transit, google) = (Service::transit().await, Service::google().await);
     conforms_as_library("transit", &transit.stanza, &transit.variables, "-address-setting=address");
     conforms_as_library("gcpckms", &google.stanza, &google.variables, "-address-setting=endpoint");
+}
+
+#[test]
+#[ignore = "slow: tests/run full runs it"]
+fn tang_conforms_as_a_native_library() {
+    let tang = Tang::start();
+    conforms_as_library("tang", &tang.stanza(""), &Variables::new(), "-address-setting=url");
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -13,6 +13,7 @@
     feature = "mysql",
     feature = "postgresql",
     feature = "s3",
+    feature = "tang",
     feature = "transit"
 ))]
 mod dns;
@@ -42,7 +43,7 @@ fn a_missing_provider_names_its_cargo_feature() {
     let missing = |kind, label: &str| {
         remedy(&Error::NotFound { kind, label: label.to_owned(), known: Vec::new() })
     };
-    for label in ["awskms", "azurekeyvault", "gcpckms", "pkcs11", "transit"] {
+    for label in ["awskms", "azurekeyvault", "gcpckms", "pkcs11", "tang", "transit"] {
         let text = missing(ProviderKind::Seal, label);
         assert!(text.ends_with(&format!("cargo build --release --features {label}")), "{text}");
         assert!(!missing(ProviderKind::Storage, label).contains("--features"));

@@ -44,6 +44,7 @@ const CASES: &[(&str, &[&str])] = &[
     ("postgresql", &["connection_url=postgres://app@{host}/app?sslmode=disable"]),
     ("s3", &["bucket=box s3_force_path_style=true", AWS, AWS_KEY]),
     ("s3", &["bucket=box s3_force_path_style=true", AWS, AWS_POD]),
+    ("tang", &["url=http://{host} thumbprint=AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA"]),
     ("transit", &[TRANSIT]),
     ("transit", &[TRANSIT, "tls_server_name=other.test"]),
     ("transit", &[TRANSIT, "tls_server_name=other.test HTTPS_PROXY={host}"]),

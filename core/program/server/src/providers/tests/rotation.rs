@@ -105,7 +105,7 @@ fn each_provider_follows_its_files() {
 #[test]
 fn each_provider_has_a_case() {
     // `pkcs11` tests its PIN file with SoftHSM. The others have no credentials.
-    let exempt = ["pkcs11", "file", "inmem", "raft", "static"];
+    let exempt = ["pkcs11", "file", "inmem", "raft", "static", "tang"];
     let catalog = Providers::new().into_catalog().unwrap();
     for label in KINDS.into_iter().flat_map(|kind| catalog.labels(kind)) {
         let mut known = CASES.iter().map(|(name, _)| name).chain(&exempt);
