@@ -13,7 +13,7 @@ use crate::{
     listener::{self, Bind, ListenerStanza, RequestLimits},
     lockout::{self, UserLockout},
     log::{self, LogSettings},
-    permissions,
+    peer_unseal, permissions,
     plugin::{self, PluginStanza},
     raft::RaftJoin,
     registration::{self, PodRegistration},
@@ -37,6 +37,8 @@ pub struct Config {
     pub raft: Option<RaftJoin>,
     /// Whether this node is a witness: a Raft voter without a seal, which never becomes active.
     pub witness: bool,
+    /// Whether the active node of a Raft cluster unseals restarted nodes.
+    pub unseal_from_peers: bool,
     /// The `seal` stanzas of the configuration. If none is enabled, the server has a Shamir seal.
     pub seals: Vec<SealStanza>,
     /// Addresses and sockets that the server listens on.
@@ -217,9 +219,11 @@ impl Config {
         let NodeUrls { api_addr, cluster_addr } =
             read_node_urls(root, &storages, &listeners, env, &mut warnings)?;
         let telemetry = telemetry::read(root, &mut warnings)?;
+        let witness = witness::read(root, &storages, &seals)?;
 
         let config = Self {
-            witness: witness::read(root, &storages, &seals)?,
+            witness,
+            unseal_from_peers: peer_unseal::read(root, &storages, &seals, witness)?,
             seals,
             listeners,
             prometheus_metrics: telemetry.prometheus_metrics,

@@ -28,6 +28,7 @@ mod lockout;
 mod log;
 mod log_file;
 mod migration;
+mod peer_unseal;
 mod permissions;
 mod placeholder;
 mod plugin;

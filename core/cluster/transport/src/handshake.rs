@@ -26,7 +26,7 @@ use crate::{
     link::{self, LinkRequest},
     secret::Proofs,
     stream::is_closed,
-    tls::{LINK_PROTOCOL, NodeKey, PEER_PROTOCOL, peer_fingerprint},
+    tls::{LINK_PROTOCOL, NodeKey, PEER_PROTOCOL, UNSEAL_PROTOCOL, peer_fingerprint},
 };
 
 #[cfg(test)]
@@ -87,6 +87,8 @@ pub(crate) struct ServerKeys {
     pub(crate) secret: Option<ClusterSecret>,
     /// Key for connections between the nodes of a clustered storage.
     pub(crate) peer: Option<NodeKey>,
+    /// Key for connections on which these nodes unseal each other.
+    pub(crate) unseal: Option<NodeKey>,
     /// Whether this node accepts connections of other clusters.
     pub(crate) has_links: bool,
 }
@@ -98,6 +100,8 @@ pub(crate) enum Client {
     /// A connection from a node of the clustered storage, and the fingerprint of that node's key.
     /// The storage decides whether to trust it.
     Peer(Stream, String),
+    /// Like [`Peer`](Self::Peer), for the [`UnsealChannel`](crate::UnsealChannel).
+    Unseal(Stream, String),
     /// Another cluster. The receiver of links verifies its proof.
     Link(LinkRequest),
 }
@@ -123,6 +127,7 @@ async fn verify_client(tcp: TcpStream, keys: ServerKeys) -> Result<Option<Client
     set_options(&tcp)?;
     let hello = LazyConfigAcceptor::new(Acceptor::default(), tcp).await?;
     let is_peer = offers(&hello, PEER_PROTOCOL);
+    let is_unseal = offers(&hello, UNSEAL_PROTOCOL);
     let is_link = offers(&hello, LINK_PROTOCOL);
 
     match keys {
@@ -133,9 +138,13 @@ async fn verify_client(tcp: TcpStream, keys: ServerKeys) -> Result<Option<Client
             let (stream, fingerprint) = with_fingerprint(accept_tls(hello, &key).await?.into())?;
             Ok(Some(Client::Peer(stream, fingerprint)))
         }
+        ServerKeys { unseal: Some(key), .. } if is_unseal => {
+            let (stream, fingerprint) = with_fingerprint(accept_tls(hello, &key).await?.into())?;
+            Ok(Some(Client::Unseal(stream, fingerprint)))
+        }
         // A client with an unknown protocol also ends up here, so that TLS sends it the right
         // alert.
-        ServerKeys { secret: Some(secret), .. } if !is_peer => {
+        ServerKeys { secret: Some(secret), .. } if !is_peer && !is_unseal => {
             verify_member(accept_tls(hello, &secret.key).await?, &secret).await.map(Some)
         }
         _ => Ok(None),

@@ -1,12 +1,14 @@
 //! The cluster port: accepts connections and passes them on, each protocol to its receiver.
 //!
-//! The client names one of three protocols in the TLS handshake.
+//! The client names one of four protocols in the TLS handshake.
 //!
 //! - **`strongroom-cluster/1`**: a standby forwards requests to the active node, over HTTP/2. The
 //!   port accepts such connections while its node is unsealed. [`Members`] receives a [`Stream`]
 //!   for each connection.
 //! - **`strongroom-storage/1`**: the nodes of a clustered storage exchange messages, also while they
 //!   are sealed. [`PeerTransport`] receives these connections.
+//! - **`strongroom-unseal/1`**: these nodes unseal each other. The service of the
+//!   [`UnsealChannel`](crate::UnsealChannel) receives these connections.
 //! - **`strongroom-replication/1`**: a secondary connects to its primary, for data or to relay
 //!   requests. A [`LinkAcceptor`] receives these connections.
 
@@ -121,12 +123,17 @@ impl ClusterListener {
         ServerKeys {
             secret: self.members.borrow().as_ref().map(|members| members.secret.clone()),
             peer: self.node().map(|node| node.key),
+            unseal: self.unseal_node().map(|node| node.key),
             has_links: self.links.borrow().is_some(),
         }
     }
 
     fn node(&self) -> Option<PeerNode> {
         self.peers.as_ref()?.node()
+    }
+
+    fn unseal_node(&self) -> Option<PeerNode> {
+        self.peers.as_ref()?.unseal_node()
     }
 
     /// Hands a client to the receiver for its protocol. `peers` and `links` are the tasks that
@@ -153,19 +160,28 @@ impl ClusterListener {
                     links.spawn(async move { acceptor.accept(request).await });
                 }
             }
-            Client::Peer(stream, _) if peers.len() >= PEERS_MAX => {
+            Client::Peer(stream, _) | Client::Unseal(stream, _) if peers.len() >= PEERS_MAX => {
                 let address = stream.peer_address();
                 let connections = peers.len();
                 return Err(AcceptError::TooManyPeers { address, connections });
             }
-            Client::Peer(stream, fingerprint) => {
-                if let Some(PeerNode { service, .. }) = self.node() {
-                    let connection = messages::connection(stream, fingerprint);
-                    peers.spawn(async move { service.serve(connection).await });
-                }
-            }
+            Client::Peer(stream, key) => serve_peer(self.node(), stream, key, peers),
+            Client::Unseal(stream, key) => serve_peer(self.unseal_node(), stream, key, peers),
         }
         Ok(())
+    }
+}
+
+/// Passes the connection of the node with this fingerprint to the service of `node`, in a new task.
+fn serve_peer(
+    node: Option<PeerNode>,
+    stream: Stream,
+    fingerprint: String,
+    tasks: &mut JoinSet<()>,
+) {
+    if let Some(PeerNode { service, .. }) = node {
+        let connection = messages::connection(stream, fingerprint);
+        tasks.spawn(async move { service.serve(connection).await });
     }
 }
 

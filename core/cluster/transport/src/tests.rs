@@ -16,6 +16,7 @@ use crate::{AcceptError, ClusterListener, ClusterSecret, Members, PeerTransport,
 
 mod port;
 mod storage;
+mod unseal;
 
 const TIMEOUT: Duration = Duration::from_secs(30);
 

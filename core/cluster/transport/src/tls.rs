@@ -36,6 +36,8 @@ use crate::KeyError;
 pub(crate) const MEMBER_PROTOCOL: &[u8] = b"strongroom-cluster/1";
 /// Name and version of the protocol for the nodes of a clustered storage.
 pub(crate) const PEER_PROTOCOL: &[u8] = b"strongroom-storage/1";
+/// Name and version of the protocol with which the nodes of a clustered storage unseal each other.
+pub(crate) const UNSEAL_PROTOCOL: &[u8] = b"strongroom-unseal/1";
 /// Name and version of the protocol for replication between clusters.
 pub(crate) const LINK_PROTOCOL: &[u8] = b"strongroom-replication/1";
 

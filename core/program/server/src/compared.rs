@@ -116,7 +116,7 @@ fn add_top_level(values: &mut Values, config: &Config) {
         api_addr: _, cluster_addr: _, cluster_name: _, pod_registration: _, consul_registration: _,
         peer_directory: _, plugin_directory: _, plugin_cache_directory: _, pid_file: _,
         // The role of a node, and how it joins.
-        witness: _, initialize: _, initialize_first_node: _,
+        witness: _, unseal_from_peers: _, initialize: _, initialize_first_node: _,
         raft: None | Some(RaftJoin { retry_join: _, retry_join_as_non_voter: _ }),
         // Settings that depend on the machine, or change only the speed.
         ha_lock_ttl: _, disable_standby_reads: _, disable_cache: _, cache_size: _,

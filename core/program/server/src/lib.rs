@@ -33,6 +33,7 @@ mod lockout;
 pub mod logging;
 mod options;
 pub mod peer;
+mod peer_unseal;
 pub mod plugins;
 mod pod_labels;
 pub mod process;

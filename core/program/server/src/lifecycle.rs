@@ -3,6 +3,7 @@
 use std::{sync::Arc, time::Duration};
 
 use api::{Backlog, Server};
+use cluster::PeerTransport;
 use config::{Config, LoadedConfig};
 use node::Node;
 use tokio::time::{Instant, sleep};
@@ -16,7 +17,7 @@ use crate::{
     link_port, listeners,
     logging::{self, Log},
     options::ServerOptions,
-    plugins,
+    peer_unseal, plugins,
     process::{self, PidFile},
     registration::Registrations,
     reload::{self, Reload},
@@ -136,7 +137,7 @@ async fn serve(options: &ServerOptions, on_dev_ready: &dyn Fn(&DevServer)) -> Re
         in_effect: config.clone().into(),
     };
     let registrations = Registrations::start(&config, &node);
-    let outcome = run_until_stop(&node, &storages, signals, &reload).await;
+    let outcome = run_until_stop(&node, &storages, peers, signals, &reload).await;
 
     let servers = link_ports.with_servers(servers);
     tokio::join!(registrations.stop(), stop(servers, &shared.backlog, &node, &storages, &log));
@@ -213,6 +214,7 @@ async fn prepare_dev(
 async fn run_until_stop(
     node: &Arc<Node>,
     storages: &Storages,
+    peers: Option<Arc<PeerTransport>>,
     signals: Signals,
     reload: &Reload<'_>,
 ) -> Result {
@@ -230,13 +232,14 @@ async fn run_until_stop(
     let properties = setup::properties(reload.plugins, config);
     let check = StartCheck::new(reload.options, config, node, reload.plugins, &storages.data);
 
-    // The first four branches end the server. The last two are background checks that never return.
+    // The first five branches end the server. The last two are background checks that never return.
     let serving = async {
         tokio::select! {
             () = signals.wait_for_stop(reload, &check) => Ok(()),
             error = storage_health::wait_for_damage(storages.data.as_ref(), node, config) => Err(error),
             error = storage_health::wait_for_damaged_lock(storages.of_lock.as_deref()) => Err(error),
             error = self_init::run(node, config) => Err(error),
+            error = peer_unseal::run(node, config, properties, peers) => Err(error),
             never = conditions::watch(node, config, properties, servers) => match never {},
             never = crate::peer::renewal::run(node, config, servers),
                 if !node.is_in_recovery_mode() => match never {},

@@ -173,6 +173,7 @@ fn changes_that_need_a_restart(old: &Config, new: &Config) -> Vec<&'static str> 
         ui,
         unsafe_allow_api_audit_creation,
         unsafe_allow_api_audit_log_raw,
+        unseal_from_peers,
         user_lockout,
         witness
     );

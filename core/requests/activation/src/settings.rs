@@ -63,6 +63,8 @@ pub struct NodeSettings {
     pub storage_placement: Placement,
     /// Whether this node is a witness, which votes but is never unsealed.
     pub is_witness: bool,
+    /// Whether this node takes the root key from the active node, and gives it to sealed members.
+    pub unseal_from_peers: bool,
     /// Settings for joining a cluster, if the nodes store the data themselves.
     pub join: JoinSettings,
     /// Audit devices that the configuration file declares.

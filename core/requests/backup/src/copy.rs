@@ -256,6 +256,7 @@ impl Edits {
     }
 
     /// Passes the entries of an archive with these changes to `add`, in the order of their keys.
+    /// The unseal tickets of the archive are always left out.
     pub(super) fn read(
         &self,
         archive: &File,
@@ -269,6 +270,7 @@ impl Edits {
                 add(new_key, new_value)?;
             }
             let is_removed = self.entries.contains_key(&key)
+                || key.starts_with(mount::keys::UNSEAL_TICKETS)
                 || self.removed_prefixes.iter().any(|prefix| key.starts_with(prefix));
             if is_removed { Ok(()) } else { add(key, value) }
         })?;

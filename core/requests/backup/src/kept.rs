@@ -12,7 +12,7 @@ use bytes::Bytes;
 use logical::{Error, Result, View, keys_below, read_each};
 use mount::{
     TransactionView,
-    keys::{OnRestore, kept_prefixes, known_rule, on_restore},
+    keys::{OnRestore, UNSEAL_TICKETS, kept_prefixes, known_rule, on_restore},
     translate,
 };
 use replication::{Kind, Mode, PlainEntries, Role};
@@ -284,6 +284,8 @@ fn read_saved(archive: &File, barrier: &Barrier) -> snapshot::Result<Saved> {
             saved.cluster_record = value;
         } else if key == ROOT_KEY {
             saved.root_key = barrier.decrypt_entry(&key, &value).is_ok().then_some(value);
+        } else if key.starts_with(UNSEAL_TICKETS) {
+            // The restore drops these entries, so it must add each present one, even an equal one.
         } else if on_restore(&key) != OnRestore::Replaced || positions.contains(&key) {
             let plain = barrier.decrypt_entry(&key, &value).ok();
             saved.entries.insert(key, plain);

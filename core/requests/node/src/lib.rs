@@ -50,7 +50,7 @@ pub use backup::{
         window::describe_undo_window,
     },
 };
-pub use cluster::ClusterSecret;
+pub use cluster::{ClusterSecret, UnsealChannel};
 pub use ha::{Lock, LockMatch, TestLocks};
 pub use logical::IfUnsaved;
 pub use mount::{LockoutDefaults, SystemTtls};

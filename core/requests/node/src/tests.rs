@@ -37,6 +37,7 @@ mod large;
 pub(crate) mod logins;
 mod old_release;
 mod parsed;
+mod peer_unseal;
 mod performance;
 pub(crate) mod probe;
 mod rekey;

@@ -10,7 +10,8 @@
 //! members. `witness` has the rules for a voter without a seal, and `lock_cluster` those for a
 //! clustered storage that serves only as the HA lock.
 //!
-//! `enrolled` serves the nodes that join with a join token instead of the seal.
+//! `enrolled` serves the nodes that join with a join token instead of the seal. With `peer_unseal`,
+//! the active node unseals restarted members.
 
 pub mod admission;
 pub mod autopilot;
@@ -25,5 +26,6 @@ pub mod lock_outage;
 pub mod members;
 pub mod metrics;
 pub mod monitor;
+pub mod peer_unseal;
 pub mod sharing;
 pub mod witness;

@@ -86,6 +86,8 @@ pub struct Facts {
     pub probes: Mutex<ProbeProgress>,
     /// Why a standby forwards all requests, if an operator can change that.
     pub standby_problem: Mutex<Option<&'static str>>,
+    /// Why the other nodes cannot unseal this node, although it has `unseal_from_peers`.
+    pub(crate) peer_unseal_problem: Mutex<Option<&'static str>>,
 }
 
 /// What decides which node is active.
@@ -152,6 +154,7 @@ impl Facts {
             checks: Mutex::default(),
             probes: Mutex::default(),
             standby_problem: Mutex::default(),
+            peer_unseal_problem: Mutex::default(),
         }
     }
 

@@ -104,6 +104,8 @@ pub fn public_faults(facts: &Facts) -> Vec<Fault> {
         }
         let observed = [Fault::STORAGE_ROLLBACK, Fault::SECOND_CLUSTER];
         faults.extend(observed.into_iter().filter(|it| facts.observed.has(*it)));
+    } else if let Some(public) = *facts.peer_unseal_problem.lock() {
+        faults.push(Fault { public, ..Fault::PEER_UNSEAL });
     }
 
     if facts.state.load().active().is_some_and(|active| is_undeclared_copy(active)) {

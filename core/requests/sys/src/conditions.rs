@@ -141,6 +141,7 @@ faults! {
           unseal -migrate\"")
         => "if you plan no seal migration, undo the change of the seal stanzas";
     SEAL_KEY = Warning "seal-key" => "give all nodes the current key";
+    PEER_UNSEAL = Warning "unseal-from-peers" => "enter the unseal keys after a restart";
     PLUGIN = Warning "plugin" => "repair the plugin, and run \"strongroom plugin reload\"";
     STANDBY_READS = Warning "standby-reads" => "correct what the log of the standby names";
     BACKUP_OVERDUE = Warning "backup-overdue"

@@ -132,6 +132,9 @@ pub struct HaNode {
     /// Fingerprint of the node's key in that Raft cluster. It is empty with another kind of lock.
     #[serde(default)]
     pub lock_fingerprint: String,
+    /// Whether the node has the setting `unseal_from_peers`.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub unseal_from_peers: bool,
 }
 
 /// Output format of the metrics.

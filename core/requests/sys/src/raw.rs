@@ -28,6 +28,7 @@ const PROTECTED: &[&str] = &[
     "core/recovery-",
     "core/replication",
     "core/retired-root-key",
+    keys::UNSEAL_TICKETS,
     access::BATCH_KEYS,
     access::BATCH_KEY_TIMES,
     access::FORMER_KEYS,

@@ -49,6 +49,9 @@ const NAMESPACE_IDS: &str = "core/namespace-ids/";
 const NAMESPACE_DELETIONS: &str = "core/namespace-deletions/";
 /// Folder of the last records of removed mounts, by UUID.
 pub const REMOVED_MOUNTS: &str = "core/removed/";
+/// Folder of the hashes of the nodes' unseal tickets. No restore takes one from a snapshot, because
+/// that would make an old disk image of a node valid again.
+pub const UNSEAL_TICKETS: &str = "core/peers/unseal/";
 /// Folder of the registered external plugins. `<kind>/<name>` contains all versions of one plugin.
 pub(crate) const CATALOG: &str = "core/plugin-catalog/";
 

@@ -11,6 +11,7 @@ mod files;
 mod ha_lock;
 mod listeners;
 mod lockout;
+mod peer_unseal;
 mod problems;
 mod raft;
 mod vault_forms;

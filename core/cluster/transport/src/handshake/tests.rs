@@ -35,7 +35,8 @@ async fn accept_within(
     secret: &ClusterSecret,
 ) -> Result<Stream, AcceptError> {
     let (tcp, address) = listener.accept().await.unwrap();
-    let keys = ServerKeys { secret: Some(secret.clone()), peer: None, has_links: false };
+    let keys =
+        ServerKeys { secret: Some(secret.clone()), peer: None, unseal: None, has_links: false };
     match accept(tcp, address, keys, timeout).await? {
         Some(Client::Member(stream)) => Ok(stream),
         _ => panic!("the client is no member"),

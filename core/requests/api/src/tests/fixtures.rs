@@ -89,6 +89,7 @@ pub(super) async fn node(
         storage_kind: "inmem".to_owned(),
         storage_placement: storage.placement,
         is_witness: false,
+        unseal_from_peers: false,
         usage_gauge_period: None,
         maximum_gauge_cardinality: 500,
         join: JoinSettings::default(),

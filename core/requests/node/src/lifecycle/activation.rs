@@ -25,7 +25,7 @@ use ha::LeaderLease;
 use logical::{Error, Result};
 use mount::view::translate;
 use supervision::{
-    cluster::{autopilot, known_nodes, leader, lock_cluster},
+    cluster::{autopilot, known_nodes, leader, lock_cluster, peer_unseal},
     facts::{
         HoldFlag,
         state::{Activation, LeadershipCommand, SealedBy, State, Unsealed},
@@ -194,6 +194,7 @@ impl Node {
             start(active, "metrics of replication", with(node, roles::status_worker::run)),
             start(active, "autopilot", with(facts, autopilot::run)),
             start(active, "storing the known nodes", with(facts, known_nodes::run)),
+            start(active, "deleting unseal tickets", with(facts, peer_unseal::records::run)),
             // This deletes the marker of a Raft cluster that no longer provides the HA lock.
             start(active, "forgetting a former HA lock", with(facts, lock_cluster::unmark)),
             start(active, "automatic snapshots", with(archives, schedules::run)),

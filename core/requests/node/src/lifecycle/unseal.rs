@@ -28,6 +28,7 @@ use supervision::{
         transition::Transition,
     },
 };
+use sys::ReplayGuard;
 
 use crate::{Node, lifecycle::activation::has_seal_key};
 
@@ -52,7 +53,7 @@ enum AutoUnseal {
 
 /// What an unseal does with the main seal.
 #[derive(Clone, Copy, Eq, PartialEq)]
-enum MainSeal {
+pub(super) enum MainSeal {
     Keep,
     /// The operators have passed the option `migrate`, so the new seal replaces the main seal.
     Migrate,
@@ -130,7 +131,7 @@ impl Node {
 
     /// Reads the records of the seals before an attempt to unseal. Fails if data of Vault or
     /// OpenBao has arrived since the start, because the keys of that data would be accepted.
-    async fn load_seals(&self) -> Result<()> {
+    pub(super) async fn load_seals(&self) -> Result<()> {
         self.await_committed_writes().await;
 
         // An interrupted restore may have replaced only some of the records, so it is finished
@@ -266,7 +267,7 @@ impl Node {
     }
 
     /// Reports whether the node is sealed, and neither an operator nor a takeover has sealed it.
-    fn may_unseal_itself(&self) -> bool {
+    pub(super) fn may_unseal_itself(&self) -> bool {
         matches!(&**self.facts.state.load(), State::Sealed(SealedBy::Start))
     }
 
@@ -326,6 +327,8 @@ impl Node {
                 "the node waits for recovery keys; enter them with \"strongroom operator unseal\", \
                  or restart the server"
             );
+        } else if self.awaits_peers() {
+            tracing::info!("the node waits for the active node to unseal it, or for unseal keys");
         } else {
             tracing::info!(
                 "the node waits for unseal keys; enter them with \"strongroom operator unseal\""
@@ -363,13 +366,13 @@ impl Node {
     /// Unseals the node with the root key. A single server is active afterwards. A node of a
     /// cluster is a standby, and becomes active as soon as it gets the HA lock. In a migration, the
     /// active node then replaces the main seal.
-    async fn activate_unsealed(
+    pub(super) async fn activate_unsealed(
         &self,
         transition: &Transition<'_>,
         keys: seal::UnsealedKeys,
         main_seal: MainSeal,
     ) -> Result<()> {
-        self.refuse_replay_beside_cluster(&keys).await?;
+        self.check_replay(&keys.root_key).await?;
 
         let barrier = Barrier::open(self.facts.store.clone(), &keys.root_key).await;
         let unsealed = Unsealed::new(barrier.map_err(barrier_error)?, keys.seal_key);

@@ -28,6 +28,10 @@ pub(super) struct TestCluster {
     /// Number of batches that the cluster has applied.
     applied: Mutex<u64>,
     report: Mutex<Option<FixedReport>>,
+    /// ID of the member that is reported as the leader.
+    pub(super) leader: Mutex<String>,
+    /// IDs of the witnesses.
+    pub(super) witnesses: Mutex<Vec<String>>,
 }
 
 /// The state that a test cluster reports in place of its own.
@@ -69,6 +73,7 @@ impl TestCluster {
 pub(super) struct Replica {
     cluster: Arc<TestCluster>,
     id: String,
+    identity: NodeIdentity,
     /// Storage that the test node uses until it is a cluster member and has received the cluster's
     /// data.
     empty: Inmem,
@@ -78,17 +83,27 @@ pub(super) struct Replica {
 
 impl Replica {
     pub(super) fn new(cluster: &Arc<TestCluster>, id: &str) -> Self {
+        let id = id.to_owned();
+        let identity =
+            NodeIdentity { address: format!("{id}:8201"), fingerprint: format!("key of {id}"), id };
+        Self::with_identity(cluster, identity)
+    }
+
+    pub(super) fn with_identity(cluster: &Arc<TestCluster>, identity: NodeIdentity) -> Self {
         Self {
             cluster: Arc::clone(cluster),
-            id: id.to_owned(),
+            id: identity.id.clone(),
+            identity,
             empty: Inmem::new(),
             copied: Mutex::default(),
         }
     }
 
-    /// Makes this node a member without the steps of joining.
+    /// Makes this node a member without the steps of joining. It replaces a member with its ID.
     pub(super) fn become_member(&self) {
-        self.cluster.members.lock().push(self.this_node());
+        let mut members = self.cluster.members.lock();
+        members.retain(|member| member.id != self.id);
+        members.push(self.this_node());
     }
 
     /// Keeps this replica at the present data, until `set_late` names another one.
@@ -166,8 +181,7 @@ impl Storage for Replica {
 #[async_trait]
 impl ClusteredStorage for Replica {
     fn this_node(&self) -> NodeIdentity {
-        let id = self.id.clone();
-        NodeIdentity { address: format!("{id}:8201"), fingerprint: format!("key of {id}"), id }
+        self.identity.clone()
     }
 
     fn membership(&self) -> Membership {
@@ -209,7 +223,7 @@ impl ClusteredStorage for Replica {
 
         let member = |node: &NodeIdentity| Member {
             node: node.clone(),
-            leader: false,
+            leader: *self.cluster.leader.lock() == node.id,
             voter: true,
             candidate: Candidate::Voter,
             last_contact: None,
@@ -218,8 +232,11 @@ impl ClusteredStorage for Replica {
         Ok(self.cluster.members.lock().iter().map(member).collect())
     }
 
-    async fn remove(&self, _: Op, _: &str) -> Result<()> {
-        self.cluster.change_member("remove")
+    async fn remove(&self, _: Op, id: &str) -> Result<()> {
+        if self.cluster.report.lock().is_none() {
+            self.cluster.members.lock().retain(|member| member.id != id);
+        }
+        Ok(())
     }
 
     async fn promote(&self, _: Op, _: &str) -> Result<()> {
@@ -232,6 +249,10 @@ impl ClusteredStorage for Replica {
 
     async fn transfer_leadership(&self, _: Op) -> Result<()> {
         Err(Error::unsupported("transfer_leadership"))
+    }
+
+    fn witnesses(&self) -> Vec<String> {
+        self.cluster.witnesses.lock().clone()
     }
 
     fn progress(&self) -> Progress {

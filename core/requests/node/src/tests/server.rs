@@ -150,6 +150,7 @@ impl Server {
             storage_kind: "inmem".to_owned(),
             storage_placement: plugin_api::Placement::Memory,
             is_witness: false,
+            unseal_from_peers: false,
             usage_gauge_period: None,
             maximum_gauge_cardinality: 500,
             join: JoinSettings::default(),

@@ -36,6 +36,7 @@ use tokio::time::sleep;
 use crate::{
     cluster::leader,
     cluster::members::{MemberChange, MemberState},
+    cluster::peer_unseal,
     endpoints::{AutopilotConfig, forbid_rejoin},
     facts::Facts,
     health,
@@ -206,6 +207,8 @@ async fn remove_member(facts: &Facts, active: &Active, id: &str) -> Result<()> {
     // This comes first, because a failover may interrupt the removal.
     if facts.lock_storage().is_some() {
         forbid_rejoin(active, id).await?;
+    } else {
+        peer_unseal::records::forget(active, id).await?;
     }
     facts.clustered()?.remove(member_op(), id).await.map_err(member_error)
 }

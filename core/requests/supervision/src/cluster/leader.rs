@@ -142,5 +142,6 @@ pub fn as_ha_node(facts: &Facts, active: bool) -> HaNode {
         conditions: health::own_conditions(facts),
         is_lock_member: lock.map(|_| !lock_cluster::is_outside(facts)),
         lock_fingerprint: lock.map(|it| it.this_node().fingerprint).unwrap_or_default(),
+        unseal_from_peers: facts.settings.unseal_from_peers,
     }
 }

@@ -15,7 +15,7 @@ use serde::{Deserialize, Serialize};
 use sys::{Services, Time};
 
 use super::{ClusterState, config::PeerConfig};
-use crate::facts::Facts;
+use crate::{cluster::peer_unseal, facts::Facts};
 
 pub(super) const NODES: Collection<NodeRecord> = Collection::new("core/peers/nodes/");
 
@@ -240,12 +240,19 @@ async fn list(sys: &Services, cx: Context<'_>, _: Nothing) -> Result<Reply<NodeL
     Reply::new(&NodeList { keys: key_info.keys().cloned().collect(), key_info })
 }
 
-async fn delete(_: &Services, cx: Context<'_>, input: NodeId) -> Result<Reply> {
+async fn delete(sys: &Services, cx: Context<'_>, input: NodeId) -> Result<Reply> {
     if !NODES.contains(cx.view, &input.node_id).await? {
         return Err(Error::invalid(
             "no node with this ID is enrolled; \"strongroom operator peer list -nodes\" shows the IDs",
         ));
     }
+
+    // If the enrollment is unreadable, the revocation applies to any member with its ID.
+    let record = NODES.get(cx.view, &input.node_id).await.ok().flatten();
+    let fingerprint = record.and_then(|record| record.fingerprint);
+    let facts = sys.part::<Facts>()?;
+    peer_unseal::records::revoke(&facts, cx.view, &input.node_id, fingerprint.as_deref()).await?;
+
     NODES.delete(cx.view, &input.node_id)?;
     Ok(Reply::none().with_warning(super::CERTIFICATE_SURVIVES))
 }
