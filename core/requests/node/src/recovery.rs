@@ -67,7 +67,7 @@ impl Node {
         }
         let path = request.path.strip_prefix("sys/").ok_or_else(not_served)?;
         if let Some(step) = path.strip_prefix("generate-recovery-token/") {
-            return token.generate(step, &request).await;
+            return token.generate(step, &request, self).await;
         }
         if !matches!(path.split('/').next(), Some("raw" | "verify")) {
             return Err(not_served());

@@ -103,7 +103,7 @@ pub use crate::{
     public::{PublicEndpoint, PublicHandler, is_public_path},
     readiness::{Difference, Readiness, ReadinessState},
     recover::{Overwrite, RecoveryHost, Replaced, resume_recovery},
-    recovery_mode::{RecoveryToken, recovery_backend},
+    recovery_mode::{RecoveryToken, ReplayGuard, recovery_backend},
     replication::{
         status::{
             ComparisonStatus, CopyStatus, Following, RemoteCluster, ReplicationDetails,

@@ -5,8 +5,9 @@
 
 use std::sync::Arc;
 
+use async_trait::async_trait;
 use barrier::{Barrier, Store};
-use crypto::{Secret, random};
+use crypto::{RootKey, Secret, random};
 use logical::{Backend, Code, Error, Flag, Operation, Pattern, Request, Response, Result};
 use sdk::{Engine, Routes};
 use seal::{Quorum, ShareOutcome, UnsealOutcome};
@@ -37,6 +38,13 @@ pub struct RecoveryToken {
     seal: SealAccess,
     store: Store,
     state: Mutex<State>,
+}
+
+/// Decides whether this server may open the barrier, which completes unfinished commits.
+#[async_trait]
+pub trait ReplayGuard: Sync {
+    /// Fails if those commits may belong to a node that still runs.
+    async fn check_replay(&self, root_key: &RootKey) -> Result<()>;
 }
 
 enum State {
@@ -98,7 +106,12 @@ impl RecoveryToken {
     }
 
     /// Handles a request to `sys/generate-recovery-token/<step>`.
-    pub async fn generate(&self, step: &str, request: &Request) -> Result<Response> {
+    pub async fn generate(
+        &self,
+        step: &str,
+        request: &Request,
+        guard: &dyn ReplayGuard,
+    ) -> Result<Response> {
         let state = &mut *self.state.lock().await;
         if matches!(state, State::Issued { .. }) && request.operation != Operation::Read {
             return Err(Error::invalid(
@@ -117,7 +130,9 @@ impl RecoveryToken {
             ("attempt", Operation::Read) => json!({}),
             ("attempt", Operation::Update) => begin(state, keys.threshold, &input(request)?)?,
             ("attempt", Operation::Delete) => return cancel(state, &input(request)?),
-            ("update", Operation::Update) => self.update(state, keys.threshold, request).await?,
+            ("update", Operation::Update) => {
+                self.update(state, keys.threshold, request, guard).await?
+            }
             ("attempt" | "update", _) => return Err(Error::unsupported_operation()),
             _ => return Err(Error::unsupported_path()),
         };
@@ -130,7 +145,13 @@ impl RecoveryToken {
     }
 
     /// Enters a key. Returns the members in which the response differs from the status.
-    async fn update(&self, state: &mut State, required: usize, request: &Request) -> Result<Value> {
+    async fn update(
+        &self,
+        state: &mut State,
+        required: usize,
+        request: &Request,
+        guard: &dyn ReplayGuard,
+    ) -> Result<Value> {
         let input: KeyEntry = input(request)?;
         let State::Generating(attempt) = state else {
             return Err(Error::invalid("no root generation in progress"));
@@ -146,7 +167,7 @@ impl RecoveryToken {
         };
 
         let client = request.peer.address.ip();
-        let barrier = self.open(&keys).await.inspect_err(|error| {
+        let barrier = self.open(&keys, guard).await.inspect_err(|error| {
             let error = error.with_cause();
             tracing::warn!(%client, error, "recovery token generation: the keys were refused");
         })?;
@@ -169,7 +190,7 @@ impl RecoveryToken {
     }
 
     /// Opens the barrier with a complete set of unseal keys or recovery keys.
-    async fn open(&self, keys: &[Secret<Vec<u8>>]) -> Result<Barrier> {
+    async fn open(&self, keys: &[Secret<Vec<u8>>], guard: &dyn ReplayGuard) -> Result<Barrier> {
         let protection = &self.seal.protection;
         let storage = self.seal.storage.as_ref();
         protection.reset();
@@ -177,6 +198,7 @@ impl RecoveryToken {
         for key in keys {
             let entered = protection.enter_key(storage, None, key.clone()).await;
             let UnsealOutcome::Unsealed(opened) = entered.map_err(seal_error)? else { continue };
+            guard.check_replay(&opened.root_key).await?;
 
             // The text names the keyring or the journal, and contains no secret.
             let barrier = Barrier::open(self.store.clone(), &opened.root_key).await;

@@ -6,7 +6,10 @@
 
 use std::{sync::Arc, time::Duration};
 
-use activation::errors::{is_deposed, lock_error};
+use activation::errors::{barrier_error, is_deposed, lock_error};
+use async_trait::async_trait;
+use barrier::Barrier;
+use crypto::RootKey;
 use futures_util::future::join;
 use ha::{HeldLock, LockMatch};
 use logical::{Code, Error, Result};
@@ -20,7 +23,7 @@ use supervision::{
     },
     facts::state::Unsealed,
 };
-use sys::Fault;
+use sys::{Fault, ReplayGuard};
 use tokio::time::{Instant, sleep, timeout};
 
 use crate::Node;
@@ -130,26 +133,6 @@ impl Node {
         let _ = timeout(pause, winner_is_active).await;
     }
 
-    /// Fails if a cluster behind a write gate is active on the storage of this single server. Opening
-    /// the barrier would otherwise replay the journal records of that cluster's running commits.
-    pub(super) async fn refuse_replay_beside_cluster(
-        &self,
-        keys: &seal::UnsealedKeys,
-    ) -> Result<()> {
-        let Some(gate) = &self.unused_gate else { return Ok(()) };
-
-        // Behind a gate, a barrier opens without a write. The caller's attempt reports any failure.
-        let store = self.facts.store.clone().behind(Some(Arc::clone(gate)));
-        let Ok(barrier) = barrier::Barrier::open(store, &keys.root_key).await else {
-            return Ok(());
-        };
-
-        let reader = Unsealed::new(barrier, None);
-        let refusal = self.refuse_beside_cluster(&reader).await;
-        reader.barrier.seal();
-        refusal
-    }
-
     /// Fails if a node of a cluster is active on the storage of this single server.
     pub(super) async fn refuse_beside_cluster(&self, unsealed: &Arc<Unsealed>) -> Result<()> {
         if !self.facts.may_have_rival() {
@@ -158,8 +141,32 @@ impl Node {
 
         match self.leader_record(unsealed).await {
             Ok(Some(record)) => turn::refuse_beside_cluster(&self.facts, unsealed, &record).await,
+            Err(error) if is_storage_outage(&error) => Err(error),
+            // An activation replaces a damaged record.
             Ok(None) | Err(_) => Ok(()),
         }
+    }
+}
+
+#[async_trait]
+impl ReplayGuard for Node {
+    /// Fails if a cluster behind a write gate is active on the storage of this single server.
+    async fn check_replay(&self, root_key: &RootKey) -> Result<()> {
+        let Some(gate) = &self.unused_gate else { return Ok(()) };
+
+        // Behind a gate, a barrier opens without a write.
+        let store = self.facts.store.clone().behind(Some(Arc::clone(gate)));
+        let barrier = match Barrier::open(store, root_key).await {
+            Ok(barrier) => barrier,
+            Err(error @ barrier::Error::Storage(_)) => return Err(barrier_error(error)),
+            // The journal may repair the keyring. Otherwise the caller's attempt reports this error.
+            Err(_) => return Ok(()),
+        };
+
+        let reader = Unsealed::new(barrier, None);
+        let refusal = self.refuse_beside_cluster(&reader).await;
+        reader.barrier.seal();
+        refusal
     }
 }
 

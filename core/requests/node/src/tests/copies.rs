@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
-use activation::storage_calls::op;
+use activation::{background::presence::HEARTBEAT_KEY, storage_calls::op};
 use async_trait::async_trait;
 use bytes::Bytes;
 use parking_lot::Mutex;
@@ -178,8 +178,9 @@ async fn a_standby_names_a_stranger_with_its_lock_and_takes_over_when_it_leaves(
     assert_eq!(standby.node.outages(), []);
 }
 
-/// A storage that hides its batches and checks, so that a cluster on it needs a write gate.
-struct WithoutChecks(Arc<FlakyStorage>);
+/// A storage that hides its batches and checks, so that a cluster on it needs a write gate. The next
+/// read of the given key fails.
+struct WithoutChecks(Arc<FlakyStorage>, Mutex<Option<&'static str>>);
 
 #[async_trait]
 impl Storage for WithoutChecks {
@@ -188,6 +189,12 @@ impl Storage for WithoutChecks {
     }
 
     async fn get(&self, op: Op, key: &str) -> plugin_api::Result<Option<Entry>> {
+        if self.1.lock().take_if(|failing| *failing == key).is_some() {
+            return Err(plugin_api::Error::new(
+                plugin_api::ErrorKind::Unavailable,
+                "no connection",
+            ));
+        }
         self.0.get(op, key).await
     }
 
@@ -211,22 +218,60 @@ impl Storage for WithoutChecks {
     }
 }
 
-#[tokio::test]
-async fn a_server_without_a_lock_leaves_the_unfinished_work_of_a_cluster_alone() {
-    let original = Original::start().await;
-    let storage: Arc<dyn Storage> = Arc::new(WithoutChecks(original.server.storage.clone()));
+/// Entries that opening the barrier would delete: a journal record, and the last step of a key change.
+const UNFINISHED: [&str; 2] = ["core/journal/0", "core/keyring-next"];
+
+/// Starts a server without a lock on the storage of a cluster that has unfinished work.
+async fn start_without_lock(
+    original: &Original,
+    network: Arc<Network>,
+) -> (Server, Arc<WithoutChecks>) {
+    let hiding = Arc::new(WithoutChecks(original.server.storage.clone(), Mutex::default()));
+    let storage: Arc<dyn Storage> = hiding.clone();
 
     let mut components = Server::components(storage.clone(), Protection::shamir());
     components.gate = WriteGate::new(&storage, Properties::new(Placement::Shared));
-    components.caller = Some(original.network.clone());
+    components.caller = Some(network);
     components.settings.storage_placement = Placement::Shared;
     let single = original.server.with_node(Node::start(components).await.unwrap());
 
-    // This is the last step of a change of the root key, which an unseal would complete.
     let keyring = storage.get(op(), "core/keyring").await.unwrap().unwrap();
-    storage.put(op(), "core/keyring-next", keyring.value).await.unwrap();
+    for key in UNFINISHED {
+        storage.put(op(), key, keyring.value.clone()).await.unwrap();
+    }
+    (single, hiding)
+}
+
+async fn assert_work_is_unfinished(storage: &WithoutChecks) {
+    for key in UNFINISHED {
+        assert!(storage.get(op(), key).await.unwrap().is_some(), "{key}");
+    }
+}
+
+#[tokio::test]
+async fn a_server_without_a_lock_leaves_the_unfinished_work_of_a_cluster_alone() {
+    let original = Original::start().await;
+    let (single, storage) = start_without_lock(&original, original.network.clone()).await;
 
     let error = single.unseal().await.unwrap_err();
     assert!(error.public.contains("this server has no HA lock"), "{error}");
-    assert!(storage.get(op(), "core/keyring-next").await.unwrap().is_some());
+    assert_work_is_unfinished(&storage).await;
+
+    for key in ["core/keyring", activation::LEADER, HEARTBEAT_KEY] {
+        *storage.1.lock() = Some(key);
+        single.unseal().await.unwrap_err();
+        assert_eq!(*storage.1.lock(), None);
+        assert_work_is_unfinished(&storage).await;
+    }
+}
+
+#[tokio::test]
+async fn heartbeats_stop_a_server_without_a_lock_that_cannot_reach_the_cluster() {
+    let original = Original::start().await;
+    let (single, storage) = start_without_lock(&original, Arc::default()).await;
+
+    let error = single.unseal().await.unwrap_err();
+
+    assert!(error.public.contains("this server has no HA lock"), "{error}");
+    assert_work_is_unfinished(&storage).await;
 }

@@ -10,7 +10,7 @@ use std::{sync::Arc, time::Duration};
 
 use activation::{
     background::presence::{HEARTBEAT_KEY, Heartbeat},
-    storage_calls::op,
+    storage_calls::{op, storage_error},
 };
 use ha::LockMatch;
 use logical::{Error, Result};
@@ -45,7 +45,7 @@ const CONTEST_MEMORY: Duration = Duration::from_secs(60);
 const FREE_LOCK_MAX: Duration = Duration::from_secs(1);
 /// Maximum random part of the pause after a lost contest.
 const BACK_OFF_MAX: Duration = Duration::from_secs(30);
-/// Time for which a single server waits for an answer before it becomes active.
+/// Time for which a single server waits for an answer before it watches the heartbeat instead.
 const SINGLE_SERVER_WAIT: Duration = Duration::from_secs(2);
 
 /// Whether the node in a record is still active on the storage of this node.
@@ -197,13 +197,19 @@ pub async fn refuse_beside_cluster(
     record: &Record,
 ) -> Result<()> {
     // A single server leaves the record of a former cluster in place, but replaces the heartbeat.
-    let entry = facts.storage.get(op(), HEARTBEAT_KEY).await.ok().flatten();
+    let entry = facts.storage.get(op(), HEARTBEAT_KEY).await.map_err(storage_error)?;
     let Some(entry) = entry else { return Ok(()) };
 
     let is_active = match Heartbeat::parse(&entry.value) {
         Some(heartbeat) if heartbeat.node == record.node => {
             let proof = prove_storage(facts, unsealed, &record.cluster_addr, &record.node);
-            matches!(timeout(SINGLE_SERVER_WAIT, proof).await, Ok(Proof::SameStorage))
+            match timeout(SINGLE_SERVER_WAIT, proof).await {
+                Ok(Proof::SameStorage) => true,
+                Ok(Proof::OtherStorage) => false,
+                Ok(Proof::Failed(_)) | Err(_) => {
+                    watch_heartbeat(facts, Suspicion::None).await == Presence::Active
+                }
+            }
         }
         None if record.is_of_old_release() => {
             presence(facts, unsealed, record).await == Presence::Active
