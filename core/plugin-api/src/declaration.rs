@@ -40,6 +40,13 @@ pub enum WrapMode {
     Direct,
     /// The server encrypts the secret with a new 32-byte data key, and the seal wraps that key.
     Envelope,
+    /// Like [`Envelope`](Self::Envelope), for a service that authenticates nobody, such as Tang.
+    /// Whoever reaches the service can use the seal, so the seal never proves that a node belongs
+    /// to a cluster.
+    ///
+    /// This is a mode and not a flag, because a server ignores an unknown flag but rejects a plugin
+    /// with an unknown mode.
+    Anonymous,
 }
 
 impl Declaration {

@@ -10,6 +10,7 @@ pub(crate) mod granted_keys;
 mod hsm;
 mod key_versions;
 pub(crate) mod kms;
+mod own_cluster;
 mod rescue;
 mod restart;
 mod retries;

@@ -1,5 +1,6 @@
 //! Tests of the tools for plugin authors: creating, building, testing and inspecting plugins.
 
+mod anonymous_seal;
 mod connections;
 mod contracts;
 mod diagnosis;

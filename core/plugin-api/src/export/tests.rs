@@ -49,7 +49,7 @@ const FULL: Declaration = Declaration::new(EMPTY.description, SETTINGS)
 #[test]
 fn a_file_declares_what_the_linked_provider_does() {
     const LENGTH: usize = Writer::<0>::new(TEXT, Some(FULL)).length;
-    for declaration in [Some(EMPTY), Some(FULL)] {
+    for declaration in [Some(EMPTY), Some(EMPTY.with_wrap_mode(WrapMode::Anonymous)), Some(FULL)] {
         let manifest = Manifest::parse(&Writer::<LENGTH>::new(TEXT, declaration).bytes).unwrap();
         assert_eq!(manifest.leak_declaration(), declaration);
     }

@@ -25,6 +25,7 @@ impl<const N: usize> Writer<N> {
         out.string(match declaration.wrap_mode {
             WrapMode::Direct => "direct",
             WrapMode::Envelope => "envelope",
+            WrapMode::Anonymous => "anonymous",
         });
         out.key("reject_unknown_settings").boolean(declaration.reject_unknown_settings);
         if let Some(calls) = declaration.max_concurrent_calls {

@@ -57,6 +57,7 @@ impl Admission<'_> {
                          name the seal and its settings, or use a join token",
                     ));
                 }
+                solver.0.check_proves_membership().map_err(Error::of)?;
                 work(Proof::Seal { addresses, solver: &solver, ca_pem }).await?
             }
         })

@@ -94,8 +94,8 @@ impl<'c> NewSeals<'c> {
     /// Checks that each changed seal works, and unwraps the stored key if the old seal still does.
     /// An unchanged or disabled seal may be down, so that the others can still be changed.
     ///
-    /// A removal needs no check here: [`seal::Protection::maintain`] keeps the record of a removed
-    /// seal until a remaining seal can unseal.
+    /// The seals that remain after a removal may be down too: [`seal::Protection::maintain`] keeps
+    /// the record of a removed seal until a remaining seal can unseal.
     ///
     /// The probe of a seal wraps and unwraps a random secret. If the probe passes but the stored
     /// key does not unwrap, the seal has another key.
@@ -138,6 +138,11 @@ impl<'c> NewSeals<'c> {
             }
         }
         Ok(())
+    }
+
+    /// Fails if each of these seals works only while this cluster runs.
+    pub(crate) async fn check_independence(&self, node: &Node) -> Result {
+        node.check_independent_seal(Some(&self.all)).await.map_err(Error::of)
     }
 
     /// Starts the health checks of the enabled seals, and returns all seals for the node.
@@ -234,6 +239,7 @@ pub(crate) fn configured(
     let wrapping = match catalog.declaration(ProviderKind::Seal, label).wrap_mode {
         _ if catalog.is_program(ProviderKind::Seal, label) => WrapMode::Whole,
         plugin_api::WrapMode::Envelope => WrapMode::Envelope,
+        plugin_api::WrapMode::Anonymous => WrapMode::Anonymous,
         _ => WrapMode::Direct,
     };
     let key_name = seal.stanza.settings.get("key_name").cloned().unwrap_or_default();

@@ -49,7 +49,14 @@ pub(super) async fn match_seal(
     summary: &Summary,
 ) -> Result<Verdict> {
     let key = super::combined_key(protection, &active.barrier).await?;
-    match protection.unwrap(key.as_ref(), &summary.sealed).await {
+    // Anybody can encrypt checksums with an anonymous seal, so it counts only beside the keyring.
+    let unwrapped = if match_keyring(&active.barrier, summary) == Some(true) {
+        protection.unwrap_trusted(key.as_ref(), &summary.sealed).await
+    } else {
+        protection.unwrap(key.as_ref(), &summary.sealed).await
+    };
+
+    match unwrapped {
         Ok(checksums) => Ok(Verdict::of(summary.has_checksums(checksums.expose()))),
         Err(seal::Error::Seal(error)) if error.retryable => {
             Err(seal_error(seal::Error::Seal(error)))

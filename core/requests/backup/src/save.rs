@@ -41,7 +41,8 @@ impl Archives {
         checksums: &Secret<Vec<u8>>,
     ) -> Result<Vec<u8>> {
         let key = super::combined_key(&self.protection, &active.barrier).await?;
-        let sealed = self.protection.wrap(key.as_ref(), checksums).await.map_err(cannot_wrap)?;
+        let sealed =
+            self.protection.wrap_public(key.as_ref(), checksums).await.map_err(cannot_wrap)?;
         super::checksums::add_copy(&active.barrier, checksums.expose(), sealed)
     }
 

@@ -52,7 +52,7 @@ use tokio::sync::Mutex;
 
 use crate::{
     endpoints::in_flight::InFlight,
-    lifecycle::restore::Restore,
+    lifecycle::{independent_seal::find_probe, restore::Restore},
     links::Replication,
     node::{initialization::Initialization, stored::StoredState},
 };
@@ -246,9 +246,13 @@ impl Node {
 
             let state = self.valid_state().await?;
             let active = self.require_active(&state)?;
+            let probe = find_probe(&request);
             let mut response = serve::serve(active, request).await?;
             drop(running);
 
+            if let Some(probe) = probe {
+                Box::pin(self.answer_probe(active, probe, &response)).await?;
+            }
             if may_change_role {
                 Box::pin(self.enter_new_role(active)).await?;
             }

@@ -19,6 +19,7 @@ use tokio::time::sleep;
 
 use crate::{
     Node,
+    lifecycle::independent_seal::find_probe,
     standby::{problem::Problem, session::Session},
 };
 
@@ -63,6 +64,7 @@ impl Node {
     pub fn handle_on_standby(&self, request: Request) -> BoxFuture<'_, Result<Response, Forward>> {
         Box::pin(async move {
             let result = match self.read_state() {
+                Some(_) if find_probe(&request).is_some() => Err(Forward::Endpoint),
                 Some(state) => serve(&state, request).await,
                 None => Err(Forward::Unavailable),
             };

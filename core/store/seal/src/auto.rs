@@ -8,7 +8,7 @@ use parking_lot::Mutex;
 use plugin_api::{ErrorKind, Seal, SealStatus};
 
 use crate::{
-    BlobInfo, Error, HealthChecks, Result,
+    BlobInfo, Error, HealthChecks, Result, StopProbe,
     envelope::{OpenedEnvelope, SealedEnvelope, open_envelope, open_packed, seal_envelope},
     health::Health,
     monitor::MonitoredSeal,
@@ -26,6 +26,9 @@ pub enum WrapMode {
     /// Envelope encryption: a data key encrypts the secret, and the seal's provider wraps the data
     /// key.
     Envelope,
+    /// Like [`Envelope`](Self::Envelope), for a provider whose service authenticates nobody. Anybody
+    /// may have wrapped a value, and anybody may unwrap it.
+    Anonymous,
     /// The provider makes and reads the whole stored record, which may be an envelope. Its blobs
     /// are [packed](BlobInfo::packed).
     Whole,
@@ -111,6 +114,11 @@ impl AutoSeal {
         &self.kind
     }
 
+    /// Reports whether the seal's service authenticates nobody.
+    pub(crate) fn is_anonymous(&self) -> bool {
+        self.wrapping == WrapMode::Anonymous
+    }
+
     /// Starts to check the seal provider regularly. The checks end when the last copy of this value
     /// is dropped.
     pub fn watch(&self, checks: HealthChecks) {
@@ -192,6 +200,23 @@ impl AutoSeal {
     pub async fn probe(&self) -> Result<SealStatus> {
         self.trust(self.wrap_to_store(&random::secret(32)).await?);
         self.status().await
+    }
+
+    /// Fails with [`Error::NeedsCluster`] if the provider wraps a random value, but not the probe.
+    pub(crate) async fn check_independent(&self, probe: StopProbe) -> Result<()> {
+        // The provider is called directly, because an envelope would hide the probe.
+        let probe = probe.to_secret();
+        let Err(refusal) = self.seal.wrap(op(), &probe, &[]).await else { return Ok(()) };
+        // A second call would repeat a wrong PIN.
+        if refusal.kind == ErrorKind::Unauthenticated {
+            return Err(Error::Seal(refusal));
+        }
+
+        self.seal.wrap(op(), &random::secret(32), &[]).await.map_err(Error::Seal)?;
+
+        // An outage may have ended between the two calls.
+        let Err(refusal) = self.seal.wrap(op(), &probe, &[]).await else { return Ok(()) };
+        Err(Error::NeedsCluster(self.health().name.to_string(), refusal.message))
     }
 
     /// Wraps the root key, and checks that the provider can unwrap it. Several seals need
@@ -287,7 +312,7 @@ impl AutoSeal {
         let seal = self.seal.as_ref();
         let is_whole = self.wrapping == WrapMode::Whole;
 
-        if wrapping != WrapMode::Envelope {
+        if matches!(wrapping, WrapMode::Direct | WrapMode::Whole) {
             match seal.wrap(op(), secret, &[]).await {
                 Ok(blob) => {
                     let blob =

@@ -114,6 +114,21 @@ pub enum Error {
     /// A seal cannot be removed, because the remaining seals do not work. Contains their error.
     #[error("the seal is not removed yet, because no remaining seal can unseal the server: {0}")]
     StillNeeded(Box<Self>),
+    /// The only seal that would remain depends on its own cluster. Contains the seal's name, and
+    /// the provider's error for the [`StopProbe`](crate::StopProbe).
+    #[error(
+        "the seal \"{0}\" works only while this cluster runs, so nothing would unseal the cluster \
+         after a full stop; keep or add the stanza of an independent seal, or have emergency keys \
+         from \"strongroom operator seals create\" (the seal's error: {1})"
+    )]
+    NeedsCluster(String, String),
+    /// No seal can prove that a node belongs to a cluster. Contains the type of an anonymous seal.
+    #[error(
+        "the seal \"{0}\" authenticates nobody, so it cannot prove that a node belongs to the \
+         cluster; join with a token from \"strongroom operator peer create\", or give all nodes a \
+         second seal of another type"
+    )]
+    Anonymous(String),
     /// The key of a seal is not the one that has wrapped its record. Contains the provider's error.
     #[error(
         "the key of the seal \"{0}\" does not unwrap the stored root key ({1}); {rescue}",

@@ -44,7 +44,7 @@ pub use crate::{
     name::SealName,
     protection::{
         KeyChange, KeyMismatch, MaintenanceOutcome, NextStep, Protection, RESTORED_SHAMIR,
-        SealFailure, SealInfo, WrappingKey, wrapping_key_ids,
+        SealFailure, SealInfo, StopProbe, WrappingKey, wrapping_key_ids,
     },
     quorum::{Quorum, QuorumProgress, ShareOutcome},
     rekey::{NewKeys, Rekey, RekeyRequest, RekeyStatus, RekeyTarget},

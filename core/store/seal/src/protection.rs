@@ -15,6 +15,7 @@ use tokio::{sync::Notify, time::timeout};
 use self::key_entry::{UnsealAttempt, key_config};
 pub use self::{
     change::KeyChange,
+    independence::StopProbe,
     join::wrapping_key_ids,
     maintain::{MaintenanceOutcome, NextStep, RESTORED_SHAMIR},
     proof::SealFailure,
@@ -30,6 +31,7 @@ use crate::{
 mod change;
 mod compare;
 mod draft;
+mod independence;
 mod initialize;
 mod join;
 mod key_entry;

@@ -95,6 +95,17 @@ async fn a_join_survives_the_loss_of_the_active_node_after_each_step() {
 }
 
 #[tokio::test]
+async fn a_join_token_admits_a_node_although_the_only_seal_is_anonymous() {
+    let tang = testkit::tang::Tang::start();
+    let cluster = Founder::on_raft(Machine::new("first"), &tang.stanza("")).await;
+    let challenge = cluster.first.client("").write("sys/peers/challenge", &json!({})).await;
+    refused(challenge.map_err(|error| error.to_string()), "authenticates nobody");
+
+    let second = cluster.add(Machine::new("second"), &tang.stanza("")).await;
+    second.until("unseal itself", is_unsealed).await;
+}
+
+#[tokio::test]
 async fn a_node_joins_a_cluster_without_stored_settings_through_a_load_balancer() {
     let config = RAFT.replace("{id}", "first");
     let (first, root, keys) =

@@ -103,7 +103,7 @@ impl Machine {
         };
         enrollment::prepare_authority(&self.folder, &self.node, &settings).unwrap();
         let first = self.start(stanzas).await;
-        let is_auto = stanzas.contains(STATIC_SEAL);
+        let is_auto = stanzas.contains("seal \"");
         let request = if is_auto { one_recovery_key() } else { InitRequest::shamir(1, 1) };
         let keys = first.client("").init(&request).await.unwrap();
         let key = keys.keys.first().cloned().unwrap_or_default();

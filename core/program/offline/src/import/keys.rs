@@ -158,7 +158,7 @@ impl OpenSeal {
     pub(super) async fn check_recovery_key(&self, old: &Scratch) -> Result {
         let wrapped = old.get(RECOVERY_KEY).map_err(Error::of)?;
         let Some(wrapped) = wrapped.filter(|_| self.protection.is_auto()) else { return Ok(()) };
-        let unwrapped = self.protection.unwrap(None, &wrapped).await;
+        let unwrapped = self.protection.unwrap_trusted(None, &wrapped).await;
         unwrapped
             .map(drop)
             .map_err(|error| cannot_decrypt(&self.protection, "recovery key", &error))
@@ -172,18 +172,16 @@ impl OpenSeal {
     /// `summary` is `None` for a source that is no snapshot.
     pub(super) async fn check_snapshot(&self, summary: Option<&snapshot::Summary>) -> Result {
         let Some(summary) = summary else { return Ok(()) };
-        let problem =
-            match self.protection.unwrap(self.keys.entered.as_ref(), &summary.sealed).await {
-                Ok(checksums) if summary.has_checksums(checksums.expose()) => return Ok(()),
-                Ok(_) => "its content differs from its sealed checksums",
-                Err(_) if summary.sealed.is_empty() => "it has no sealed checksums",
-                Err(seal::Error::Seal(error)) if error.retryable => {
-                    return Err(Error::new(format!(
-                        "cannot check the snapshot: {error}; try again"
-                    )));
-                }
-                Err(_) => "the seal does not open its checksums",
-            };
+        let kek = self.keys.entered.as_ref();
+        let problem = match self.protection.unwrap_trusted(kek, &summary.sealed).await {
+            Ok(checksums) if summary.has_checksums(checksums.expose()) => return Ok(()),
+            Ok(_) => "its content differs from its sealed checksums",
+            Err(_) if summary.sealed.is_empty() => "it has no sealed checksums",
+            Err(seal::Error::Seal(error)) if error.retryable => {
+                return Err(Error::new(format!("cannot check the snapshot: {error}; try again")));
+            }
+            Err(_) => "the seal does not open its checksums",
+        };
         Err(Error::new(format!(
             "the snapshot is incomplete or was changed: {problem}; save a new snapshot"
         )))

@@ -68,6 +68,11 @@ impl Reload<'_> {
 
             let seals = NewSeals::open(&mut staged, config, &used.seals).await?;
             seals.check(staged.catalog(), self.node).await?;
+            // The stanzas also differ if a seal was only removed, or has another priority.
+            let seals = (seals.has_changed_seal() || config.seals != used.seals).then_some(seals);
+            if let Some(seals) = &seals {
+                seals.check_independence(self.node).await?;
+            }
 
             // A new storage backend takes effect at once, so no later step may fail.
             let backends = replace_backends(&mut staged, config).await?;
@@ -78,8 +83,7 @@ impl Reload<'_> {
 
         staged.commit();
 
-        // The stanzas also differ if a seal was only removed, or has another priority.
-        if seals.has_changed_seal() || config.seals != used.seals {
+        if let Some(seals) = seals {
             self.node.configure_seals(seals.start_health_checks(self.plugins));
         }
         Ok(backends)

@@ -57,6 +57,13 @@ pub(crate) async fn run(active: Arc<Active>, node: Weak<Node>) -> Result<StepRes
         Schedules::of(&active).has_updated_seals.send_replace(true);
     }
 
+    // A restart or a change in the DNS can lead a seal to this cluster without a change of its record.
+    if pause == PERIOD
+        && let Err(error) = node.check_independent_seal(None).await
+    {
+        tracing::error!(%error, "do not stop the cluster, because its seals cannot unseal it again");
+    }
+
     // A restore or a rollback may have replaced the records, so the seals are tested again.
     node.facts.protection.request_proofs();
     let protection = Arc::clone(&node.facts.protection);

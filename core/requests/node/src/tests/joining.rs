@@ -136,12 +136,15 @@ impl Setup {
 }
 
 async fn static_seal() -> Protection {
+    Protection::auto(static_provider(WrapMode::Direct).await)
+}
+
+pub(super) async fn static_provider(mode: WrapMode) -> AutoSeal {
     let settings = [("current_key_id", "a".to_owned()), ("current_key", "07".repeat(32))];
     let settings = settings.into_iter().map(|(name, value)| (name.to_owned(), value));
     let settings = Settings::new(settings.collect::<BTreeMap<_, _>>());
     let opened = StaticProvider::new(Arc::new(|_| None)).open(settings).await.unwrap();
-    let auto = AutoSeal::new("static", opened.seal.unwrap(), WrapMode::Direct);
-    Protection::auto(auto)
+    AutoSeal::new("static", opened.seal.unwrap(), mode)
 }
 
 async fn enter(node: &Node, key: &Secret<Vec<u8>>) -> Result<NodeSealStatus> {
@@ -290,6 +293,26 @@ async fn the_checksums_of_a_snapshot_are_no_challenge() {
     let refused = node.try_to_join().await.unwrap_err().error;
     assert!(refused.public.contains("does not prove"), "{refused}");
     assert_eq!(node.health_state(), HealthState::Uninitialized);
+}
+
+#[tokio::test]
+async fn neither_side_takes_an_anonymous_seal_as_proof() {
+    let anonymous = vec![ConfiguredSeal::auto(static_provider(WrapMode::Anonymous).await)];
+    for is_cluster_anonymous in [true, false] {
+        let setup = Setup::with_auto_seal();
+        let (first, _) = setup.first_node().await;
+        let node = setup.node("b").await;
+        // A challenge from before the change of the seal is not sent again.
+        supervision::cluster::admission::challenge(&first.facts, "b", "").await.unwrap();
+        if is_cluster_anonymous { &first } else { &node }.configure_seals(anonymous.clone());
+
+        for _ in 0..2 {
+            let refused = node.try_to_join().await.unwrap_err().error;
+            assert!(refused.public.contains("authenticates nobody"), "{refused}");
+        }
+        assert_eq!(node.health_state(), HealthState::Uninitialized);
+        assert_eq!(setup.cluster.member_ids(), ["a"]);
+    }
 }
 
 #[tokio::test]

@@ -15,6 +15,7 @@ use crate::{
     HealthState, Lock, Node, UnsealRequest,
     tests::{
         READ, WRITE,
+        joining::static_provider,
         server::{Server, TestRequest},
         snapshots::CompleteUpload,
     },
@@ -152,6 +153,30 @@ async fn another_node_removes_the_shamir_seal_of_a_restored_snapshot() {
     // The marker would otherwise undo a later migration to Shamir.
     let is_deleted = async || third.active().barrier.get(seal::RESTORED_SHAMIR).await == Ok(None);
     testkit::poll::until("the marker is deleted", is_deleted).await;
+}
+
+#[tokio::test]
+async fn an_anonymous_seal_does_not_vouch_for_the_snapshot_of_another_cluster() {
+    let start = async || {
+        let server = Server::start().await;
+        server.node.seal().await.unwrap();
+        let anonymous = Protection::auto(static_provider(WrapMode::Anonymous).await);
+        let server = server.with_node(node(&server, anonymous, None).await);
+        server.node.unseal(key(&server, true, None)).await.unwrap();
+        until("the migration has ended", || server.node.facts.protection.is_auto()).await;
+        server
+    };
+    let (first, second) = (start().await, start().await);
+    let saved = first.send(TestRequest::new(READ, "sys/storage/raft/snapshot")).await.unwrap();
+    let archive = saved.archive.unwrap();
+
+    let check = async |server: &Server| {
+        let force = false;
+        server.node.archives.check_snapshot(&server.active(), archive.clone(), force).await
+    };
+    check(&first).await.unwrap();
+    let refused = check(&second).await.unwrap_err();
+    assert!(refused.public.contains("could not verify hash file"), "{refused}");
 }
 
 #[tokio::test]

@@ -80,6 +80,9 @@ async fn current_secret<'c>(
     cache: &'c mut SecretCache,
     members: &[Member],
 ) -> Result<&'c IssuedSecret> {
+    // This is no outage, so its error must not give way to that of the pause after a failure.
+    facts.protection.check_proves_membership().map_err(seal_error)?;
+
     let seal_config = facts.protection.config();
     let seal_config = seal_config.ok_or_else(|| seal_error(seal::Error::NotInitialized))?;
     let issued = cache.issued.take().filter(|issued| {

@@ -131,6 +131,7 @@ impl Protection {
             // After the removal, the main seal is a KMS seal. So a KMS must prove now that it opens
             // the store.
             self.open(&draft.records).await?;
+            draft.check_opens_after_stop_without(&seals, Some(name)).await?;
         }
         if is_main {
             return draft.save(self, None);

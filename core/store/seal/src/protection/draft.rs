@@ -32,7 +32,7 @@ type SealKeys = BTreeMap<SealName, Secret<Vec<u8>>>;
 /// transaction, whose commit fails if another change was faster.
 #[derive(Clone)]
 pub(super) struct Draft<'t> {
-    transaction: &'t Transaction,
+    pub(super) transaction: &'t Transaction,
     /// One check for each entry of the records, in the order of [`Records::entries`].
     checks: Vec<Check>,
     /// The records at the start of the draft.
@@ -149,6 +149,8 @@ impl<'t> Draft<'t> {
         seals: &Configuration,
     ) -> Result<()> {
         let records = self.records.clone();
+        let calls_provider = records.all().any(|record| !self.keys.contains_key(&record.name()));
+
         let mut blobs = Vec::new();
         for record in records.all() {
             let provider = seals.owner(&records, record).and_then(|seal| seal.provider.as_ref());
@@ -171,7 +173,8 @@ impl<'t> Draft<'t> {
                 self.keys.insert(record.name(), key);
             }
         }
-        Ok(())
+
+        if calls_provider { self.check_opens_after_stop(seals).await } else { Ok(()) }
     }
 
     /// Encrypts the present root key again for the seals whose records contain a different root

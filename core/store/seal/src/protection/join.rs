@@ -3,6 +3,9 @@
 //! The nodes of a cluster have the same seals. So a node that can unwrap a secret of the cluster has
 //! proved that it may join. All seals that work wrap this secret, and any one of them unwraps it.
 //! The checksums of snapshots are wrapped in the same way.
+//!
+//! An [anonymous](crate::WrapMode::Anonymous) seal proves nothing in either direction. So
+//! [`Protection::wrap`] and [`Protection::unwrap`] never use one.
 
 use std::iter;
 
@@ -50,10 +53,39 @@ fn decode(wrapped: &[u8]) -> Result<Vec<BlobInfo>> {
 }
 
 impl Protection {
-    /// Wraps a secret with each KMS that answers. If the main seal is a Shamir seal, its combined
-    /// unseal key `kek` (key encryption key) also wraps the secret. Fails if no seal works.
+    /// Fails if only anonymous seals could wrap or unwrap a secret.
+    pub fn check_proves_membership(&self) -> Result<()> {
+        let providers = self.wrapping_providers();
+        match providers.first() {
+            Some(first) if self.is_auto() && providers.iter().all(AutoSeal::is_anonymous) => {
+                Err(Error::Anonymous(first.kind().to_owned()))
+            }
+            Some(_) | None => Ok(()),
+        }
+    }
+
+    /// Wraps a secret that only nodes of the cluster may read, with each KMS that answers. If the
+    /// main seal is a Shamir seal, its combined unseal key `kek` (key encryption key) also wraps the
+    /// secret. Fails if no seal works.
     pub async fn wrap(
         &self,
+        kek: Option<&Secret<Vec<u8>>>,
+        secret: &Secret<Vec<u8>>,
+    ) -> Result<Vec<u8>> {
+        Self::wrap_with(&self.proving_providers(kek)?, kek, secret).await
+    }
+
+    /// Works like [`wrap`](Self::wrap) for a value that anybody may read. Also uses anonymous seals.
+    pub async fn wrap_public(
+        &self,
+        kek: Option<&Secret<Vec<u8>>>,
+        value: &Secret<Vec<u8>>,
+    ) -> Result<Vec<u8>> {
+        Self::wrap_with(&self.wrapping_providers(), kek, value).await
+    }
+
+    async fn wrap_with(
+        providers: &[AutoSeal],
         kek: Option<&Secret<Vec<u8>>>,
         secret: &Secret<Vec<u8>>,
     ) -> Result<Vec<u8>> {
@@ -62,7 +94,6 @@ impl Protection {
             blobs.push(shamir::wrap(kek, secret)?);
         }
 
-        let providers = self.wrapping_providers();
         let mut running: FuturesUnordered<_> =
             providers.iter().map(|provider| provider.wrap(secret)).collect();
         let mut failure = Error::NotAuto;
@@ -81,10 +112,28 @@ impl Protection {
         Ok([first.encode_to_vec(), further.encode_to_vec()].concat())
     }
 
-    /// Unwraps a secret of [`wrap`](Self::wrap) with any seal. Needs no records. The error is
-    /// retryable if the error of any KMS is.
+    /// Unwraps a secret of [`wrap`](Self::wrap), which proves that its sender has one of the seals.
+    /// Needs no records. The error is retryable if the error of any KMS is.
     pub async fn unwrap(
         &self,
+        kek: Option<&Secret<Vec<u8>>>,
+        wrapped: &[u8],
+    ) -> Result<Secret<Vec<u8>>> {
+        Self::unwrap_with(&self.proving_providers(kek)?, kek, wrapped).await
+    }
+
+    /// Works like [`unwrap`](Self::unwrap) for a value whose origin the caller already trusts. Also
+    /// uses anonymous seals.
+    pub async fn unwrap_trusted(
+        &self,
+        kek: Option<&Secret<Vec<u8>>>,
+        wrapped: &[u8],
+    ) -> Result<Secret<Vec<u8>>> {
+        Self::unwrap_with(&self.wrapping_providers(), kek, wrapped).await
+    }
+
+    async fn unwrap_with(
+        providers: &[AutoSeal],
         kek: Option<&Secret<Vec<u8>>>,
         wrapped: &[u8],
     ) -> Result<Secret<Vec<u8>>> {
@@ -96,7 +145,6 @@ impl Protection {
         };
 
         // Names and key IDs may have changed since a snapshot, so each provider tries each blob.
-        let providers = self.wrapping_providers();
         let mut running = FuturesUnordered::new();
         for blob in &blobs {
             running.extend(providers.iter().map(|provider| provider.unwrap_blob(blob)));
@@ -110,6 +158,14 @@ impl Protection {
             }
         }
         Err(failure)
+    }
+
+    /// Returns the wrapping providers that are not anonymous.
+    fn proving_providers(&self, kek: Option<&Secret<Vec<u8>>>) -> Result<Vec<AutoSeal>> {
+        if kek.is_none() {
+            self.check_proves_membership()?;
+        }
+        Ok(self.wrapping_providers().into_iter().filter(|it| !it.is_anonymous()).collect())
     }
 
     /// Returns the providers of the enabled seals, and the provider of the main seal even if it is

@@ -103,7 +103,7 @@ impl Protection {
             }
             reduced.remove_obsolete(&seals).await?;
             if let Some(seal) = removed_seal(&draft.records, &reduced.records)
-                && let Err(error) = self.check_opens(&reduced.records, &root_key).await
+                && let Err(error) = self.check_opens(&reduced, &seals, &root_key).await
             {
                 failures.push((seal, Error::StillNeeded(Box::new(error))));
             } else {
@@ -120,12 +120,18 @@ impl Protection {
         Ok(MaintenanceOutcome { failures, shared_keys, next })
     }
 
-    /// Checks that a KMS returns the root key from these seal records, unless the main seal is a
+    /// Checks that a KMS returns the root key from the records of a draft, unless the main seal is a
     /// Shamir seal. The copies of the seals' keys prove nothing, because a sealed server cannot
-    /// read them.
-    async fn check_opens(&self, records: &Records, root_key: &RootKey) -> Result<()> {
+    /// read them. One seal must also work while the cluster is stopped.
+    async fn check_opens(
+        &self,
+        draft: &Draft<'_>,
+        seals: &Configuration,
+        root_key: &RootKey,
+    ) -> Result<()> {
+        let records = &draft.records;
         if records.main.is_shamir() || self.open(records).await?.root_key == *root_key {
-            return Ok(());
+            return draft.check_opens_after_stop(seals).await;
         }
         Err(Error::corrupt(ROOT_KEY, "a seal decrypts it to a root key that is not the one in use"))
     }

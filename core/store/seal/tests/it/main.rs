@@ -1,6 +1,8 @@
 //! Tests of seals with a storage, and with stores of OpenBao.
 
 #[cfg(test)]
+mod anonymous;
+#[cfg(test)]
 mod conformance;
 #[cfg(test)]
 mod faults;
@@ -8,6 +10,8 @@ mod faults;
 mod forgery;
 #[cfg(test)]
 mod golden;
+#[cfg(test)]
+mod independence;
 #[cfg(test)]
 mod join;
 #[cfg(test)]

@@ -78,6 +78,7 @@ impl Draft<'_> {
         root_key: &RootKey,
     ) -> Result<()> {
         let found = seals.record(&self.records, seal);
+        let replaces_record = found.is_some();
         let is_main = found.is_some_and(|record| self.records.is_main(record));
         let becomes_main = found.is_some_and(|record| record.becomes_main);
         let needs_envelope = self.has_several_seals(seals) || !is_main;
@@ -99,12 +100,16 @@ impl Draft<'_> {
             self.keys.insert(seal.name.clone(), data_key);
         }
 
-        if !is_main {
+        if is_main {
+            self.set_main_record(seal, wrapped);
+        } else {
             self.set_other_record(seal, wrapped, becomes_main);
-            return Ok(());
+        }
+        // The stanza may lead to another service than the one that has wrapped the old record.
+        if replaces_record {
+            self.check_opens_after_stop(seals).await?;
         }
 
-        self.set_main_record(seal, wrapped);
         if let Some(key) = recovery_key
             && let Some(recovery) = &self.records.recovery
         {
