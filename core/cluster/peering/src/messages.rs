@@ -57,6 +57,9 @@ pub struct EnrollResponse {
     /// The plugins that the node needs for its role. Releases up to 0.5.0 do not send them.
     #[serde(default)]
     pub plugins: Option<ClusterPlugins>,
+    /// Whether the active node runs with `unseal_from_peers`. Releases up to 0.6.0 do not send it.
+    #[serde(default)]
+    pub unseal_from_peers: bool,
     /// URLs of the cluster's data nodes.
     pub addresses: Vec<String>,
     /// The node's certificate in PEM. `None` in a preview, and if the cluster has no authority.

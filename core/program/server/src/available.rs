@@ -5,7 +5,7 @@ mod plugin_files;
 
 use std::path::Path;
 
-use plugin_api::{Declaration, Placement, Properties, Setting};
+use plugin_api::{Declaration, Placement, Properties, Setting, WrapMode};
 use plugin_host::{Catalog, ProviderKind};
 #[cfg(feature = "azurekeyvault")]
 pub use seal_azurekeyvault::KEY_VAULT_CERTIFICATE_SETTINGS;
@@ -58,6 +58,8 @@ pub struct ProviderInfo {
     pub settings: &'static [Setting],
     /// Properties of a storage backend.
     pub properties: Properties,
+    /// How the server uses a seal.
+    pub wrap_mode: WrapMode,
     /// Whether the provider has an HA lock of its own. Most offer it only with `ha_enabled = true`.
     pub has_lock: bool,
     /// The `plugin` stanza that the configuration needs, if the provider is not bundled.
@@ -124,14 +126,15 @@ fn add_new(all: &mut Vec<ProviderInfo>, providers: Vec<ProviderInfo>) {
 impl ProviderInfo {
     /// Describes a provider that is linked into the binary, or the Shamir seal.
     fn linked(catalog: &Catalog, kind: ProviderKind, name: String) -> Self {
-        let Declaration { description, settings, properties, .. } =
+        let Declaration { description, settings, properties, wrap_mode, .. } =
             if name == seal::SHAMIR { SHAMIR } else { catalog.declaration(kind, &name) };
         let description =
             if description.is_empty() { CUSTOM_DESCRIPTION } else { description }.to_owned();
         let has_lock =
             properties.lock_by_default || catalog.labels(ProviderKind::HaLock).contains(&name);
 
-        Self { kind, name, description, settings, properties, has_lock, plugin_stanza: None }
+        let plugin_stanza = None;
+        Self { kind, name, description, settings, properties, wrap_mode, has_lock, plugin_stanza }
     }
 
     /// Returns a storage as an HA lock, if its properties show that it can serve as `ha_storage`.

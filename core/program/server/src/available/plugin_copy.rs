@@ -63,7 +63,7 @@ impl PluginCopy {
         };
         let stanza = plugin_files::stanza(&plugin.kind, name, path.to_str()?, digest, body);
 
-        let Declaration { description, settings, properties, .. } =
+        let Declaration { description, settings, properties, wrap_mode, .. } =
             file.as_ref().map(PluginDescription::leak_declaration).unwrap_or_default();
         let mut kinds = file.iter().flat_map(|file| &file.manifest.kinds);
         let provider = ProviderInfo {
@@ -72,6 +72,7 @@ impl PluginCopy {
             description: description.to_owned(),
             settings,
             properties,
+            wrap_mode,
             has_lock: kind == ProviderKind::HaLock || kinds.any(|kind| kind == "ha-lock"),
             plugin_stanza: Some(stanza),
         };

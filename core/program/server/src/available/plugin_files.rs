@@ -77,6 +77,7 @@ fn providers(path: &Path) -> Option<Vec<ProviderInfo>> {
             description: one_line(&format!("{about}{note}")),
             settings: declaration.settings,
             properties: declaration.properties,
+            wrap_mode: declaration.wrap_mode,
             has_lock,
             plugin_stanza: Some(stanza(&kind.to_string(), name, path_text, plugin.digest, &body)),
         });

@@ -99,12 +99,17 @@ async fn enroll(sys: &Services, cx: Context<'_>, request: Envelope) -> Result<Re
         ));
     }
 
+    let facts = &*sys.part::<Facts>()?;
     let config = PeerConfig::read(view).await?;
     let settings = config.for_node(&cluster, is_witness);
-    let addresses = cluster.addresses(view).await?;
-    let plugins = Some(plugins_for(&*sys.part()?, &settings));
-    let answer = answer(&*sys.part()?, &content).await;
-    let mut response = EnrollResponse { settings, plugins, addresses, certificate: None, answer };
+    let mut response = EnrollResponse {
+        plugins: Some(plugins_for(facts, &settings)),
+        settings,
+        unseal_from_peers: facts.settings.unseal_from_peers,
+        addresses: cluster.addresses(view).await?,
+        certificate: None,
+        answer: answer(facts, &content).await,
+    };
     let EnrollRequest::Enroll { key, node, public_key } = content else {
         return respond(&request, &secret, "", &response);
     };
