@@ -13,6 +13,7 @@ mod failure;
 pub mod flags;
 mod format;
 pub mod globals;
+pub mod key_file;
 pub mod node_file;
 pub mod out;
 pub mod pairs;

@@ -1,7 +1,9 @@
 //! Cleans tokens, keys and addresses that people paste, pipe or save.
 
-/// Labels before the keys in the output of `operator init` and `operator rekey`.
-const KEY_LABELS: [&str; 3] = ["Unseal Key", "Recovery Key", "Key"];
+/// Label before an emergency key in the output of `operator setup`.
+pub const EMERGENCY_LABEL: &str = "Emergency Key";
+/// Labels before the keys in the output of `operator setup`, `operator init` and `operator rekey`.
+const KEY_LABELS: [&str; 4] = ["Unseal Key", "Recovery Key", EMERGENCY_LABEL, "Key"];
 
 /// Returns a text without the white space, the invisible characters and the quotes around it.
 ///
