@@ -27,6 +27,8 @@ use super::{
 const DEFAULT_PATH: &str = "admins";
 /// The first path for which the enrollment needs `sudo`.
 const PEER_SETTINGS: &str = "sys/peers/config";
+/// Labels before the root token in a saved table, and in YAML.
+const TOKEN_LABELS: [&str; 2] = ["Initial Root Token:", "root_token:"];
 /// The flags of a login, as error messages name them.
 const LOGIN_FLAGS: &str = "-login-user=NAME -login-password-file=FILE";
 /// Advice after a rejected login. The node's error does not tell these causes apart.
@@ -249,7 +251,7 @@ fn password(wizard: &Wizard, username: &str) -> Outcome<String> {
     Ok(text.trim_end_matches(['\r', '\n']).to_owned())
 }
 
-/// Returns the token of `-token-file`: its only line, or the field `root_token` of its JSON.
+/// Returns the token of `-token-file`: its only line, or the root token in a saved output.
 fn given_token(answers: &Answers) -> Outcome<Option<Token>> {
     let token = answers.text(TOKEN_FILE).map(read_token).transpose();
     token.map_err(|problem| answers.refuse(TOKEN_FILE, problem))
@@ -261,7 +263,13 @@ fn read_token(path: &str) -> Result<Token, String> {
         Ok(Value::Object(fields)) => {
             fields.get("root_token").and_then(Value::as_str).and_then(Token::parse)
         }
-        _ => Token::parse(pasted::clean(&text)),
+        _ => {
+            let labelled = text
+                .split(['\r', '\n'])
+                .map(pasted::clean)
+                .find_map(|line| TOKEN_LABELS.iter().find_map(|label| line.strip_prefix(label)));
+            Token::parse(pasted::clean(labelled.unwrap_or(&text)))
+        }
     };
 
     let token = token.filter(|token| !token.expose().contains(char::is_whitespace));

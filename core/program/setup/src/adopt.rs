@@ -9,6 +9,7 @@ use std::{
 };
 
 use client::{ApiRequest, Client, Method, NodeSealStatus, Reply, Token, Transfer};
+use crypto::Secret;
 use serde_json::{Value, json};
 use terminal::{Failure, Outcome};
 
@@ -24,7 +25,7 @@ use super::{
     record::Record,
     report,
     service::Service,
-    unseal,
+    snapshot_seal, unseal,
 };
 
 /// Sets up a new node. A failure before it has the data leaves the machine as it was.
@@ -112,7 +113,7 @@ fn restore(
     let request = first::init_request(status, 1, 1);
     let temporary = wizard.runtime.block_on(node.client.init(&request)).map_err(failed)?;
     if !status.recovery_seal {
-        unseal::with_keys(wizard, node, &temporary.keys_base64).map_err(again)?;
+        unseal::with_keys(wizard, node, None, &temporary.keys_base64).map_err(again)?;
     }
     node.wait_until_active()?;
 
@@ -136,6 +137,7 @@ fn finish(wizard: &Wizard, record: &Record, node: &LocalNode<'_>) -> Outcome {
     // Only the marker of the temporary initialization can be left.
     keys::forget(layout)?;
 
+    unseal_with_snapshot_keys(wizard, plan, node)?;
     unseal::if_possible(wizard, plan, node)?;
     if !node.is_unsealed() {
         let problem = "the setup is not finished, because the node is sealed; run the command \
@@ -167,9 +169,31 @@ fn finish(wizard: &Wizard, record: &Record, node: &LocalNode<'_>) -> Outcome {
     report::node(wizard, plan, &node, false)
 }
 
+/// Unseals the node with the keys that open its snapshot, if it needs any.
+fn unseal_with_snapshot_keys(wizard: &Wizard, plan: &Plan, node: &LocalNode<'_>) -> Outcome {
+    let proven = match (wizard.snapshot_keys.get(), &plan.origin) {
+        (Some(proven), _) => proven,
+        // A run that continues an earlier one has had no interview.
+        (None, Origin::Snapshot(path))
+            if plan.replacing_seal().is_some() && !node.is_unsealed() =>
+        {
+            snapshot_seal::prove_keys(wizard, &snapshot_seal::read(wizard, path)?)?
+        }
+        (None, _) => return Ok(()),
+    };
+
+    let keys = proven.keys.iter().map(Secret::expose);
+    unseal::with_keys(wizard, node, Some(proven.seal.as_str()), keys).map_err(again)?;
+    wizard.dialog.step("The node is unsealed.");
+    Ok(())
+}
+
 /// Enrolls the active node with a token or a login of the existing data.
 fn enroll(wizard: &Wizard, plan: &Plan, node: &LocalNode<'_>) -> Outcome {
     let access = access::obtain(wizard, node)?;
+    if let Some(seal) = plan.replacing_seal() {
+        snapshot_seal::wait_for_replacement(wizard, seal, node, &access.client)?;
+    }
     first::store_settings(wizard, plan, &access.client, access::unfinished)?;
 
     warn_of_hold(wizard, &access.client);

@@ -35,7 +35,7 @@ pub(super) fn install(layout: &Layout, plan: &Plan) -> Outcome {
 
     install_ca_file(layout, plan)?;
     if is_replaceable(layout)? {
-        let readers = layout.service_user.map_or(Readers::Nobody, |it| Readers::Group(it.group));
+        let readers = layout.secret_readers();
         files::write(&layout.config_file(), render(layout, plan).as_bytes(), readers)?;
     }
     if plan.duties.audit_log {
@@ -120,7 +120,7 @@ pub(super) fn render(layout: &Layout, plan: &Plan) -> String {
         let settings = storage_settings(layout, lock, &plan.node.id);
         parts.push(stanza("ha_storage", &lock.kind, &assignments(&settings, 1)));
     }
-    if let Some(seal) = plan.seal.as_ref().filter(|seal| seal.kind != SHAMIR) {
+    if let Some(seal) = plan.seal.as_ref().filter(|it| it.kind != SHAMIR || it.replaces_lost_seal) {
         parts.push(seal_stanza(seal));
     }
 
@@ -193,6 +193,10 @@ fn top_level(layout: &Layout, plan: &Plan) -> String {
     let lock = plan.ha_storage.as_ref().unwrap_or(&plan.storage);
     if plan.has_lock() && matches!(lock.kind.as_str(), "etcd" | "postgresql") {
         settings.insert("ha_lock_ttl".to_owned(), SHORT_LOCK_TTL.to_owned());
+    }
+
+    if plan.unseal_from_peers {
+        settings.insert("unseal_from_peers".to_owned(), "true".to_owned());
     }
 
     if plan.role == Role::Witness {

@@ -10,8 +10,8 @@ use super::{
     questions::ADDRESS,
 };
 
-/// Updates the plan with the storage, the HA lock and the seal in the configuration, which a
-/// migration may have changed.
+/// Updates the plan with the storage, the HA lock and the way to unseal in the configuration, which
+/// a migration may have changed.
 ///
 /// A new `-address` is taken over only if the configuration has it too, and if the node
 /// `can_enroll`. Only a new enrollment changes the node's certificate.
@@ -39,6 +39,8 @@ pub(super) fn follow(wizard: &Wizard, plan: &mut Plan, can_enroll: bool) {
         let mut kinds = enabled.map(|it| it.stanza.label.as_str());
         replace_kind(seal, kinds.find(|kind| *kind != SHAMIR).unwrap_or(SHAMIR));
     }
+
+    plan.unseal_from_peers = config.unseal_from_peers;
 
     let given = wizard.answers.text(ADDRESS).filter(|_| can_enroll);
     if let Some(node) = given.and_then(|text| new_addresses(&plan.node, text, &config)) {

@@ -13,9 +13,10 @@ use super::{
     plan::{Origin, Plan, Role, Selection},
     questions::{
         ADDRESS, AS_ORIGINAL, AUDIT_LOG, CLUSTER_ADDRESS, DAILY_SNAPSHOTS, FIRST, HA_STORAGE,
-        HA_STORAGE_SETTING, IMPORTED, JOIN, JOIN_ADDRESS, KEY_SHARES, KEY_THRESHOLD, NODE_ID,
+        HA_STORAGE_SETTING, IMPORTED, JOIN, JOIN_ADDRESS, KEY_SHARES, KEY_THRESHOLD, KV, NODE_ID,
         Question, RESTORE, SEAL, SEAL_SETTING, STORAGE, STORAGE_SETTING, TEST_COPY, TLS,
-        TLS_CERT_FILE, TLS_KEY_FILE, TLS_NAME, TLS_PKCS12_FILE, TLS_SETTING, WITNESS,
+        TLS_CERT_FILE, TLS_KEY_FILE, TLS_NAME, TLS_PKCS12_FILE, TLS_SETTING, UNSEAL_FROM_PEERS,
+        WITNESS,
     },
     record::Record,
 };
@@ -204,7 +205,7 @@ fn other_role(
     Ok(is_other.then(|| Difference::new(JOIN, "as a node of another cluster")))
 }
 
-/// Compares the origin of the data, the audit log and the snapshots.
+/// Compares the origin of the data, and the optional features.
 fn other_data(wizard: &Wizard, plan: &Plan) -> Option<Difference> {
     let answers = &wizard.answers;
     let snapshot = answers.text(RESTORE).map(|path| layout::absolute(path).map(Origin::Snapshot));
@@ -216,8 +217,10 @@ fn other_data(wizard: &Wizard, plan: &Plan) -> Option<Difference> {
         (IMPORTED, plan.origin == Origin::Import),
         (TEST_COPY, plan.is_test_copy),
         (AS_ORIGINAL, matches!(plan.origin, Origin::Snapshot(_)) && !plan.is_test_copy),
+        (UNSEAL_FROM_PEERS, plan.unseal_from_peers),
         (AUDIT_LOG, plan.duties.audit_log),
         (DAILY_SNAPSHOTS, plan.duties.daily_snapshots),
+        (KV, plan.duties.mounts_kv),
     ];
     let differs = |(question, stored): &(&Question, bool)| {
         answers.text(question).is_some() && answers.is(question) != *stored

@@ -39,13 +39,28 @@ pub(super) fn failed(action: &str, path: &Path, error: &io::Error) -> Failure {
 
 /// Creates or replaces a file in one step.
 pub(super) fn write(path: &Path, content: &[u8], readers: Readers) -> Outcome {
+    write_with(Draft::commit, path, content, readers)
+}
+
+/// Creates a file in one step. Fails if the file exists.
+pub(super) fn create(path: &Path, content: &[u8], readers: Readers) -> Outcome {
+    write_with(Draft::commit_new, path, content, readers)
+}
+
+/// Writes a temporary file, which `commit` moves to its path.
+fn write_with(
+    commit: fn(Draft, &Path) -> io::Result<()>,
+    path: &Path,
+    content: &[u8],
+    readers: Readers,
+) -> Outcome {
     // The name is fixed, so that the next run removes the file of a killed one.
     let mut name = OsString::from(".");
     name.extend([path.file_name().unwrap_or_default(), ".new".as_ref()]);
     let temporary = path.with_file_name(name);
 
     let written = create_draft(&temporary, readers)
-        .and_then(|draft| draft.with_content(content)?.commit(path));
+        .and_then(|draft| commit(draft.with_content(content)?, path));
     written.map_err(|error| failed("write", path, &error))
 }
 

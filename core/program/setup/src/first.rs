@@ -11,7 +11,7 @@ use server::peer;
 use terminal::{Failure, Outcome};
 
 use super::{
-    Wizard, configuration,
+    Wizard, configuration, emergency,
     files::{self, Readers},
     interrupt,
     keys::{self, NewKeys, Pending},
@@ -21,7 +21,7 @@ use super::{
     record::{self, Record},
     report,
     service::Service,
-    unseal,
+    static_key, unseal,
 };
 
 /// Time after an initialization without a response in which the data counts as unused. Later,
@@ -30,6 +30,8 @@ const LOST_KEYS_AGE_MAX: Duration = Duration::from_secs(3600);
 /// The schedule of the daily snapshots.
 const SCHEDULE: &str = "sys/storage/raft/snapshot-auto/config/daily";
 const SNAPSHOTS_KEPT: u32 = 7;
+/// Path of the KV secrets engine of a new cluster.
+const KV_PATH: &str = "secret/";
 
 /// Sets up a new node. A failure before the initialization leaves the machine as it was.
 pub(super) fn begin(wizard: &Wizard, record: Record) -> Outcome {
@@ -41,13 +43,13 @@ pub(super) fn begin(wizard: &Wizard, record: Record) -> Outcome {
             undo(wizard, &record.plan, was_packaged);
         }
     })?;
-    finish(wizard, &record, &node, &keys)
+    finish(wizard, &record, &node, keys)
 }
 
 /// Finishes a node that an earlier run has begun.
 pub(super) fn resume(wizard: &Wizard, record: Record) -> Outcome {
     let (node, keys) = start_and_initialize(wizard, &record.plan)?;
-    finish(wizard, &record, &node, &keys)
+    finish(wizard, &record, &node, keys)
 }
 
 /// Writes the files of the node, and starts its server.
@@ -62,6 +64,7 @@ pub(super) fn start_server<'w>(
         peer::prepare_authority(&layout.peer_folder(), &plan.new_node(), &shared)?;
     }
 
+    static_key::create(wizard, plan)?;
     configuration::install(layout, plan)?;
     wizard.dialog.step(&format!("The configuration is in {}.", layout.config_file().display()));
 
@@ -209,15 +212,16 @@ fn already_initialized_error(wizard: &Wizard, plan: &Plan) -> Failure {
 }
 
 /// Unseals the node, founds the cluster, and hands out the keys.
-fn finish(wizard: &Wizard, record: &Record, node: &LocalNode<'_>, keys: &NewKeys) -> Outcome {
+fn finish(wizard: &Wizard, record: &Record, node: &LocalNode<'_>, mut keys: NewKeys) -> Outcome {
     let layout = &wizard.layout;
     let plan = &record.plan;
-    let credential = found_cluster(wizard, plan, node, keys).inspect_err(|_| {
+    let credential = found_cluster(wizard, plan, node, &mut keys).inspect_err(|_| {
         let file = keys::pending_file(layout);
         wizard.dialog.warn(&format!("The keys are in {} until a run shows them.", file.display()));
     })?;
 
-    let result = report::FirstNode { keys, credential, status: node.status().unwrap_or_default() };
+    let status = node.status().unwrap_or_default();
+    let result = report::FirstNode { keys: &keys, credential, status };
     report::keys(wizard, plan, key_plan(plan)?, &result)?;
 
     // The saved keys are deleted only after they are handed out and the record is finished.
@@ -233,15 +237,20 @@ fn found_cluster(
     wizard: &Wizard,
     plan: &Plan,
     node: &LocalNode<'_>,
-    keys: &NewKeys,
+    keys: &mut NewKeys,
 ) -> Outcome<Option<String>> {
     if plan.has_shamir_seal() && node.status().is_none_or(|status| status.sealed) {
-        unseal::with_keys(wizard, node, &keys.keys).map_err(again)?;
+        unseal::with_keys(wizard, node, None, &keys.keys).map_err(again)?;
     }
     node.wait_until_active()?;
     wizard.dialog.step("The node is unsealed and active.");
 
     let root = node.client.with_token(Token::parse(&keys.root_token));
+    // The first daily snapshot is saved at once, and the emergency keys must open it.
+    emergency::create(wizard, plan, key_plan(plan)?, &root, keys)?;
+    if plan.duties.mounts_kv {
+        mount_kv(wizard, &root).map_err(|error| again(error.summary()))?;
+    }
     store_settings(wizard, plan, &root, |problem| again(problem))?;
 
     // An operator who encrypts the root token wants no secret in plain text, so no credential is
@@ -250,6 +259,19 @@ fn found_cluster(
         return Ok(None);
     }
     wizard.runtime.block_on(peer::create_credential(&root)).map(Some).map_err(again)
+}
+
+/// Enables the KV secrets engine, unless an earlier run has.
+fn mount_kv(wizard: &Wizard, root: &Client) -> client::Result<()> {
+    let mounts = wizard.runtime.block_on(root.read("sys/mounts"))?;
+    if mounts.as_ref().and_then(|reply| reply.data()?.get(KV_PATH)).is_none() {
+        let engine = json!({ "type": "kv", "options": { "version": "2" } });
+        let path = format!("sys/mounts/{}", KV_PATH.trim_end_matches('/'));
+        wizard.runtime.block_on(root.write(&path, &engine))?;
+    }
+
+    wizard.dialog.step(&format!("The KV secrets engine is enabled at {KV_PATH}."));
+    Ok(())
 }
 
 /// Stores the shared settings, enrolls the active node, and stores the schedule of the snapshots.
@@ -325,6 +347,9 @@ pub(super) fn undo(wizard: &Wizard, plan: &Plan, was_packaged: bool) {
     drop(fs::remove_dir_all(layout.peer_path()));
     for file in [layout.ca_file(), layout.log_file(), layout.pid_file(), layout.config_file()] {
         drop(files::remove(&file));
+    }
+    if plan.creates_key_file() {
+        drop(files::remove(&layout.seal_key_file()));
     }
 
     if was_packaged {

@@ -5,6 +5,7 @@ mod certificate;
 mod cluster;
 mod data;
 mod key_holders;
+mod peer_unseal;
 mod providers;
 
 use std::path::{Path, PathBuf};
@@ -25,9 +26,9 @@ use super::{
     plan::{Origin, Plan, Role, Selection, Topology},
     questions::{
         AUDIT_LOG, DAILY_SNAPSHOTS, FIRST, JOIN, JOIN_ADDRESS, JOIN_TIMEOUT, KEY_SHARES,
-        KEY_THRESHOLD, KEYS_FILE, LOGIN_PASSWORD_FILE, LOGIN_PATH, LOGIN_USER, NODES, PAIR,
+        KEY_THRESHOLD, KEYS_FILE, KV, LOGIN_PASSWORD_FILE, LOGIN_PATH, LOGIN_USER, NODES, PAIR,
         PGP_KEYS, PLUGIN_DIRECTORY, Question, ROOT_TOKEN_PGP_KEY, SEAL, SEAL_SETTING, TOKEN_FILE,
-        UNSEAL_KEYS_FILE, WITNESS,
+        UNSEAL_FROM_PEERS, UNSEAL_KEYS_FILE, WITNESS,
     },
     sharing::{self, Source},
     unseal,
@@ -148,12 +149,13 @@ impl Interview<'_> {
         let (storage, ha_storage) = self.storages(topology, &node.id)?;
         self.check_space(&storage, ha_storage.as_ref())?;
 
-        let seal = self.seal()?;
-        let origin = self.origin(&storage, ha_storage.as_ref(), &seal)?;
+        let mut seal = self.seal()?;
+        let unseal_from_peers = self.unseal_from_peers(topology, &storage, &seal)?;
+        let origin = self.origin(&storage, ha_storage.as_ref(), &mut seal)?;
         let is_test_copy = matches!(origin, Origin::Snapshot(_)) && self.is_test_copy()?;
         let tls = self.certificate(&node, None)?;
         let keys = if origin == Origin::New { Some(self.key_holders()?) } else { None };
-        let duties = self.duties()?;
+        let duties = self.duties(&origin)?;
 
         let mut plan = Plan {
             role: Role::First,
@@ -162,6 +164,7 @@ impl Interview<'_> {
             storage,
             ha_storage,
             seal: Some(seal),
+            unseal_from_peers,
             tls,
             keys,
             origin,
@@ -191,8 +194,10 @@ impl Interview<'_> {
             LOGIN_USER,
             LOGIN_PATH,
             LOGIN_PASSWORD_FILE,
+            UNSEAL_FROM_PEERS,
             AUDIT_LOG,
             DAILY_SNAPSHOTS,
+            KV,
         ];
         self.answers.forbid(&of_first, "only the first node has this answer; remove it")?;
 
@@ -209,7 +214,7 @@ impl Interview<'_> {
         unseal::check_file(self.answers)?;
 
         let cluster::FirstContact { invitation, proven_seal, preview } = self.invitation(role)?;
-        let EnrollResponse { settings: shared, plugins, .. } = preview;
+        let EnrollResponse { settings: shared, plugins, unseal_from_peers, .. } = preview;
         let plugins = self.cluster_plugins(&shared, plugins)?;
 
         let node = self.addresses(invitation.addresses())?;
@@ -236,6 +241,7 @@ impl Interview<'_> {
             storage,
             ha_storage,
             seal,
+            unseal_from_peers: unseal_from_peers && role != Role::Witness,
             tls,
             keys: None,
             origin: Origin::New,

@@ -28,6 +28,11 @@ pub(super) struct NewKeys {
     /// The same keys in hexadecimal, the form in which PGP messages contain them.
     pub(super) keys_hex: Vec<String>,
     pub(super) root_token: String,
+    /// Keys of the emergency seal in base64. Empty until a run has received them.
+    #[serde(default)]
+    pub(super) emergency_keys: Vec<String>,
+    #[serde(default)]
+    pub(super) emergency_keys_hex: Vec<String>,
 }
 
 /// State of the keys that have not been handed out.
@@ -70,18 +75,32 @@ pub(super) fn save(layout: &Layout, result: InitResult) -> Outcome<NewKeys> {
         keys: [result.keys_base64, result.recovery_keys_base64].concat(),
         keys_hex: [result.keys, result.recovery_keys].concat(),
         root_token: result.root_token,
+        emergency_keys: Vec::new(),
+        emergency_keys_hex: Vec::new(),
     };
-    let text = serde_json::to_vec_pretty(&keys)
-        .map_err(|error| Failure::Local(format!("Cannot encode the keys: {error}")))?;
-    files::write(&pending_file(layout), &text, Readers::Nobody).map(|()| keys)
+    store(layout, &keys).map(|()| keys)
 }
 
-/// Removes the keys, and overwrites them as far as the file system allows.
+/// Saves the keys, in place of those that were saved before.
+pub(super) fn store(layout: &Layout, keys: &NewKeys) -> Outcome {
+    let text = serde_json::to_vec_pretty(keys)
+        .map_err(|error| Failure::Local(format!("Cannot encode the keys: {error}")))?;
+    erase_after(layout, |path| files::write(path, &text, Readers::Nobody))
+}
+
+/// Removes the keys.
 pub(super) fn forget(layout: &Layout) -> Outcome {
+    erase_after(layout, files::remove)
+}
+
+/// Removes or replaces the file with `change`. Overwrites its former content as far as the file
+/// system allows.
+fn erase_after(layout: &Layout, change: impl FnOnce(&Path) -> Outcome) -> Outcome {
     let path = pending_file(layout);
     let opened = File::options().write(true).open(&path);
-    files::remove(&path)?;
-    // The content is overwritten only after the removal, through the open file. So a kill never
+    change(&path)?;
+
+    // The content is overwritten only after the change, through the open file. So a kill never
     // leaves a damaged file.
     drop(opened.and_then(|mut file| {
         let length = usize::try_from(file.metadata()?.len()).unwrap_or_default();
@@ -109,6 +128,7 @@ fn is_used_by_node(layout: &Layout, path: &Path) -> bool {
         && path.extension().is_some_and(|end| end == "hcl" || end == "json");
     let own_files = [
         layout.config_file(),
+        layout.seal_key_file(),
         layout.ca_file(),
         layout.pid_file(),
         layout.log_file(),

@@ -12,7 +12,7 @@ use terminal::{Failure, Outcome, node_file};
 use super::{
     answers::Answers,
     dialog::Dialog,
-    files::{self, Owner},
+    files::{self, Owner, Readers},
     plan::Selection,
     questions::DIR,
 };
@@ -97,6 +97,16 @@ impl Layout {
 
     pub(super) fn config_file(&self) -> PathBuf {
         self.config_folder.join("strongroom.hcl")
+    }
+
+    /// Returns the default key file of the static seal.
+    pub(super) fn seal_key_file(&self) -> PathBuf {
+        self.config_folder.join("seal.key")
+    }
+
+    /// Returns the readers of a file with secrets that the server must read, but not change.
+    pub(super) fn secret_readers(&self) -> Readers {
+        self.service_user.map_or(Readers::Nobody, |it| Readers::Group(it.group))
     }
 
     /// Returns the folder with the record of the wizard. The package's server cannot open it.

@@ -13,6 +13,7 @@ mod answers;
 mod configuration;
 mod dialog;
 mod edited;
+mod emergency;
 mod existing;
 mod files;
 mod first;
@@ -30,9 +31,13 @@ mod rejoin;
 mod report;
 mod service;
 mod sharing;
+mod snapshot_seal;
+mod static_key;
 mod theme;
 mod unseal;
 mod wording;
+
+use std::sync::OnceLock;
 
 use terminal::{Args, Arguments, Command, Failure, Flag, Format, Globals, Outcome, globals};
 use tokio::runtime::{self, Runtime};
@@ -46,6 +51,7 @@ use self::{
     questions::{DRY_RUN, IMPORTED, YES},
     record::Record,
     rejoin::Rejoin,
+    snapshot_seal::ProvenKeys,
 };
 
 const ANSWERS: &[Flag] = &[Flag::text(
@@ -102,6 +108,8 @@ struct Wizard {
     runtime: Runtime,
     providers: server::Catalog,
     log_in: LogIn,
+    /// The keys that open the snapshot of `-restore`. A pipe or a key holder gives them only once.
+    snapshot_keys: OnceLock<ProvenKeys>,
 }
 
 /// Runs `operator setup`.
@@ -112,7 +120,8 @@ pub fn setup(args: &Args, log_in: LogIn) -> Outcome {
     let outcome = Layout::choose(&answers, dialog).and_then(|layout| {
         let runtime = new_runtime()?;
         let providers = args.providers.clone();
-        run(&Wizard { answers, dialog, layout, format: args.format, runtime, providers, log_in })
+        let (format, snapshot_keys) = (args.format, OnceLock::new());
+        run(&Wizard { answers, dialog, layout, format, runtime, providers, log_in, snapshot_keys })
     });
     outcome.inspect_err(|failure| dialog.abort(failure))
 }
@@ -211,6 +220,9 @@ fn start_again(wizard: &Wizard, plan: &Plan) -> Outcome {
     let node = local_node::LocalNode::new(wizard, plan)?;
     node.start()?;
 
+    if plan.unseal_from_peers {
+        node.wait_for_peers();
+    }
     // A first node may know only its own address, which answers for the cluster once it is unsealed.
     unseal::if_possible(wizard, plan, &node)?;
     if node.is_unsealed() && join::is_about_to_join_lock(wizard, plan, &node)? {

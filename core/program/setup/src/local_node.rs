@@ -18,6 +18,9 @@ pub(super) const STEP_TIMEOUT: Duration = Duration::from_secs(180);
 const POLL_TIMEOUT: Duration = Duration::from_secs(5);
 /// Time after which a wait is unusual. Autopilot needs 10 s for a vote.
 const ADVICE_DELAY: Duration = Duration::from_secs(15);
+/// Time for which a node may be unsealed by its peers. A node that an operator has sealed reports no
+/// reason, and stays sealed.
+const PEER_UNSEAL_TIMEOUT: Duration = Duration::from_secs(10);
 const POLL_PERIOD: Duration = Duration::from_millis(50);
 
 /// The local server and a client for it.
@@ -43,6 +46,12 @@ pub(super) fn certificate_name(plan: &Plan) -> String {
     }
     // A wildcard in a name is replaced by an arbitrary label.
     plan.tls.names.first().unwrap_or(&plan.node.api.host).replace('*', SERVICE)
+}
+
+/// Reports whether a response of `sys/health` lists the condition with this code.
+fn has_problem(health: &Reply, code: &str) -> bool {
+    let problems = health.member("problems").and_then(Value::as_array);
+    problems.is_some_and(|all| all.contains(&code.into()))
 }
 
 impl<'w> LocalNode<'w> {
@@ -139,10 +148,20 @@ impl<'w> LocalNode<'w> {
     /// node gets none, and neither does a node whose active node has another kind of lock.
     pub(super) fn awaits_lock(&self) -> bool {
         let Some(health) = self.health() else { return true };
-        let problems = health.member("problems").and_then(Value::as_array);
-        let has = |code: &str| problems.is_some_and(|all| all.contains(&code.into()));
+        has_problem(&health, "cannot-take-over") && !has_problem(&health, "other-lock")
+    }
 
-        has("cannot-take-over") && !has("other-lock")
+    /// Waits until the active node has unsealed this node, or until this node reports that it needs
+    /// the unseal keys.
+    pub(super) fn wait_for_peers(&self) {
+        let is_settled = |health: Reply| {
+            health.member("sealed") == Some(&Value::Bool(false))
+                || has_problem(&health, "unseal-from-peers")
+        };
+
+        // The caller goes on with the unseal keys if the node is still sealed.
+        let is_reached = |node: &Self| node.health().is_some_and(is_settled);
+        drop(self.wait_with_advice("unseal", "read its log", PEER_UNSEAL_TIMEOUT, is_reached));
     }
 
     /// Reports whether the storage of the node knows that it was removed from its cluster.

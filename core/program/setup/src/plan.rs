@@ -33,6 +33,8 @@ pub(super) struct Plan {
     pub(super) ha_storage: Option<Selection>,
     /// The seal; `None` for a witness.
     pub(super) seal: Option<Selection>,
+    #[serde(default)]
+    pub(super) unseal_from_peers: bool,
     pub(super) tls: Tls,
     /// The keys to create; only the first node of a cluster with new data has them.
     pub(super) keys: Option<KeyPlan>,
@@ -56,11 +58,14 @@ pub(super) enum Origin {
     Import,
 }
 
-/// The optional features that a node sets up: the audit log and daily snapshots.
+/// The optional features that a node sets up.
 #[derive(Clone, Copy, Default, Deserialize, Serialize)]
 pub(super) struct Duties {
     pub(super) audit_log: bool,
     pub(super) daily_snapshots: bool,
+    /// Whether a new cluster gets the KV secrets engine at `secret/`.
+    #[serde(default)]
+    pub(super) mounts_kv: bool,
 }
 
 #[derive(Clone, Copy, Deserialize, Eq, PartialEq, Serialize)]
@@ -119,9 +124,19 @@ pub(super) struct Selection {
     /// Names of the settings that only the bundled seal needed to prove the key. No stanza gets them.
     #[serde(default)]
     pub(super) proof_names: Vec<String>,
+    /// Whether the wizard creates the key file of this static seal.
+    #[serde(default)]
+    pub(super) creates_key_file: bool,
+    /// Whether keys open the restored snapshot, after which this seal replaces the snapshot's own.
+    #[serde(default)]
+    pub(super) replaces_lost_seal: bool,
     /// Properties of a storage backend. Each run takes them from its declaration.
     #[serde(skip)]
     pub(super) properties: Properties,
+    /// Whether the service of a seal authenticates nobody, so that its key proves no membership.
+    /// Only the interview knows this.
+    #[serde(skip)]
+    pub(super) is_anonymous: bool,
 }
 
 /// The grant of the cloud key with which a sandboxed seal wraps.
@@ -163,6 +178,15 @@ impl Plan {
     /// Reports whether people must enter unseal keys.
     pub(super) fn has_shamir_seal(&self) -> bool {
         self.seal.as_ref().is_some_and(|seal| seal.kind == SHAMIR)
+    }
+
+    pub(super) fn creates_key_file(&self) -> bool {
+        self.seal.as_ref().is_some_and(|seal| seal.creates_key_file)
+    }
+
+    /// Returns the seal if it replaces the lost seal of a snapshot.
+    pub(super) fn replacing_seal(&self) -> Option<&Selection> {
+        self.seal.as_ref().filter(|seal| seal.replaces_lost_seal)
     }
 
     /// Reports whether other nodes can join.

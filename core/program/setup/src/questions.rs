@@ -61,7 +61,7 @@ questions! {
         "The first node's storage backend already contains data from \"operator import\".";
     TOKEN_FILE: "token-file", Text, "Enter a root token for the existing data",
         "A token with sudo, such as a root token, enrolls the node in restored or imported data.",
-        "The file contains the token, or the JSON output of the first setup or of \"operator \
+        "The file contains the token, or the output of the first setup or of \"operator \
          init\".";
     LOGIN_USER: "login-user", Text, "What is your username?",
         "An administrator of the restored or imported data, whose login enrolls the node.",
@@ -109,7 +109,12 @@ questions! {
          auto-unseal.",
         "The default is shamir.";
     SEAL_SETTING: "seal-setting", Pairs, "",
-        "A seal setting, as name=value. May be repeated.";
+        "A seal setting, as name=value. May be repeated.",
+        "Without current_key, a static seal uses the file seal.key, which the first node creates.";
+    UNSEAL_FROM_PEERS: "unseal-from-peers", Bool, "Let the nodes unseal each other?",
+        "A restarted node then needs no key holder. But a current copy of a node's disk, together \
+         with access to the cluster port, can yield all keys.",
+        "This is for Raft with a Shamir seal, and nodes that join inherit it. The default is no.";
     PLUGIN_DIRECTORY: "plugin-directory", Text, "",
         "A plugin directory. Its plugins' storage backends, locks and seals are offered, too.";
     TLS: "tls", Text, "Where does the TLS certificate come from?",
@@ -145,12 +150,16 @@ questions! {
         "Write the keys and the root token to this new file, with mode 0600. No secret is printed.";
     UNSEAL_KEYS_FILE: "unseal-keys-file", Text, "",
         "A file with unseal keys for this node, such as the output of the first node.",
-        "With -, the keys come from standard input or from the terminal.";
+        "With -restore, emergency keys replace a lost seal. With -, the keys come from standard \
+         input or from the terminal.";
     AUDIT_LOG: "audit-log", Bool, "Enable the audit log?",
         "Each node records all requests in a file, and rejects them if it cannot.",
         "Nodes that join inherit this. The default is yes in interactive mode, and no with -yes.";
     DAILY_SNAPSHOTS: "daily-snapshots", Bool, "Save a snapshot every day?",
         "The active node keeps the last 7 on its own disk. Copy them to another machine.",
+        "The default is yes in interactive mode, and no with -yes.";
+    KV: "kv", Bool, "",
+        "Enable the KV secrets engine, version 2, at secret/ on a new cluster.",
         "The default is yes in interactive mode, and no with -yes.";
     YES: "yes", Bool, "",
         "Do not prompt, and use the default for each unanswered question.";

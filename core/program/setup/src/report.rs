@@ -7,13 +7,16 @@ use client::NodeSealStatus;
 use crypto::pgp::PgpKey;
 use serde_json::{Map, Value, json};
 use terminal::{
-    Failure, Outcome, out,
+    Failure, Outcome,
+    key_file::EMERGENCY_LIST,
+    out,
+    pasted::EMERGENCY_LABEL,
     show::{self, Document, Format},
     stdout::{self, Content},
 };
 
 use super::{
-    Wizard, configuration, dialog,
+    Wizard, configuration, dialog, emergency,
     files::{self, Readers},
     keys::{self, NewKeys},
     layout::{Layout, SERVICE},
@@ -21,10 +24,11 @@ use super::{
     plan::{KeyPlan, Origin, Plan, Role, Selection, Topology},
     questions::KEYS_FILE,
     record::Record,
+    static_key,
 };
 
 /// The fields that the output begins with.
-const FIELD_ORDER: [&str; 4] = ["keys", "root_token", "ca_file", "peer_credential"];
+const FIELD_ORDER: [&str; 5] = ["keys", EMERGENCY_LIST, "root_token", "ca_file", "peer_credential"];
 const TWO_NODES: &str = "\
 Two nodes alone survive no failure: if one fails, the other stops too. Choose:
   - add a third node, or a witness (operator setup -witness), for automatic
@@ -35,6 +39,9 @@ Two nodes alone survive no failure: if one fails, the other stops too. Choose:
 const TWO_NODES_WITH_LOCK: &str = "\
 Two nodes with a Raft lock survive no failure: if one fails, the other stops
 too. Add a third node, or use another HA lock.";
+const UNSEALS_FROM_PEERS: &str = "\
+The nodes unseal each other after a restart. You still need the unseal keys once
+for each new node, and after all nodes have stopped.";
 const JOINS_LOCK_LATER: &str = "\
 A new node joins the Raft cluster of the HA lock when it is unsealed. After an
 hour, it needs a new join token for that.";
@@ -57,6 +64,11 @@ pub(super) fn summary(layout: &Layout, plan: &Plan) -> String {
     let names = Some(plan.tls.names.join(", ")).filter(|names| !names.is_empty());
     let tls = if plan.tls.is_own() { "from the cluster's own CA" } else { &plan.tls.source.kind };
     let keys = |keys: &KeyPlan| format!("{}, of which {} are needed", keys.shares, keys.threshold);
+    let seal = |seal: &Selection| match seal.replaces_lost_seal {
+        true => format!("{}, which the keys of the snapshot put into use", seal.kind),
+        false => seal.kind.clone(),
+    };
+    let needs_emergency_keys = plan.seal.as_ref().is_some_and(|it| emergency::is_needed(&it.kind));
     let service = format!("the systemd unit {SERVICE}");
     let path = |path: &Path| path.display().to_string();
     let data = match &plan.origin {
@@ -75,9 +87,13 @@ pub(super) fn summary(layout: &Layout, plan: &Plan) -> String {
         ("Other nodes", Some(plan.node.cluster.advertised.clone())),
         ("Storage", Some(kind(&plan.storage))),
         ("HA lock", plan.ha_storage.as_ref().map(kind)),
-        ("Seal", plan.seal.as_ref().map(kind)),
+        ("Seal", plan.seal.as_ref().map(seal)),
+        ("New seal key", plan.creates_key_file().then(|| path(&layout.seal_key_file()))),
+        ("Restarts", plan.unseal_from_peers.then(|| "the nodes unseal each other".to_owned())),
         ("Keys", plan.keys.as_ref().map(keys)),
+        ("Emergency keys", plan.keys.as_ref().filter(|_| needs_emergency_keys).map(keys)),
         ("Data", data),
+        ("KV engine", plan.duties.mounts_kv.then(|| "secret/".to_owned())),
         ("Certificate", Some(tls.to_owned())),
         ("Other names", names),
         ("Audit log", plan.duties.audit_log.then(|| path(&layout.audit_file()))),
@@ -123,7 +139,13 @@ pub(super) fn keys(
     key_plan: &KeyPlan,
     result: &FirstNode<'_>,
 ) -> Outcome {
-    let (keys, root_token) = encrypted(key_plan, result.keys)?;
+    let new = result.keys;
+    let keys = for_holders(key_plan, &new.keys, &new.keys_hex)?;
+    let emergency_keys = for_holders(key_plan, &new.emergency_keys, &new.emergency_keys_hex)?;
+    let root_token = match &key_plan.root_token_pgp_key {
+        Some(pgp_key) => encrypt(&new.root_token, pgp_key)?,
+        None => new.root_token.clone(),
+    };
     let kind = if plan.has_shamir_seal() { "Unseal" } else { "Recovery" };
 
     // `public` has no secret, and is printed if the keys go to a file.
@@ -140,27 +162,40 @@ pub(super) fn keys(
         ("root_token".into(), json!(root_token)),
         ("peer_credential".into(), json!(result.credential)),
     ]);
+    if !emergency_keys.is_empty() {
+        all.insert(EMERGENCY_LIST.into(), json!(emergency_keys));
+    }
+    let advice = key_advice(plan, key_plan, !emergency_keys.is_empty());
 
     if let Some(file) = keys_file(wizard, key_plan)? {
         write_keys(&file, &all)?;
         wizard.dialog.close(&format!("The cluster is ready. Its keys are in {}.", file.display()));
         public.insert("keys_file".into(), json!(file));
-        return print(wizard, &format!("Keys File: {}", file.display()), &public);
+        let mut table = format!("Keys File: {}", file.display());
+        if !emergency_keys.is_empty() {
+            table = format!("{table}\n\n{advice}\n");
+        }
+        return print(wizard, &table, &public);
     }
 
     wizard.dialog.close("The cluster is ready. Its keys are shown only this once.");
-    let numbered =
-        keys.iter().zip(1..).map(|(key, number)| format!("{kind} Key {number}: {key}\n"));
-    let table = format!("{}\nInitial Root Token: {root_token}\n", numbered.collect::<String>());
+    let table =
+        numbered(&format!("{kind} Key"), &keys) + &numbered(EMERGENCY_LABEL, &emergency_keys);
 
     stdout::declare(Content::Keys);
-    print(wizard, &format!("{table}\n{}", key_advice(plan, key_plan)), &all)?;
+    print(wizard, &format!("{table}Initial Root Token: {root_token}\n\n{advice}"), &all)?;
     if wizard.dialog.asks() {
         confirm_stored(wizard)?;
     } else if wizard.format == Format::Table {
         out::line("");
     }
     Ok(())
+}
+
+/// Returns one line for each key, and an empty line after the last one.
+fn numbered(label: &str, keys: &[String]) -> String {
+    let lines = keys.iter().zip(1..).map(|(key, number)| format!("{label} {number}: {key}\n"));
+    lines.chain(keys.last().map(|_| "\n".to_owned())).collect()
 }
 
 /// Fails unless the user confirms that the keys are stored.
@@ -175,12 +210,23 @@ fn confirm_stored(wizard: &Wizard) -> Outcome {
     Ok(())
 }
 
-fn key_advice(plan: &Plan, keys: &KeyPlan) -> String {
+fn key_advice(plan: &Plan, keys: &KeyPlan, has_emergency_keys: bool) -> String {
     let count = keys.threshold;
     match plan.has_shamir_seal() {
+        true if plan.unseal_from_peers => {
+            format!("Give each key to a different person. Without {count} keys, all data is lost.")
+        }
         true => format!(
             "Give each key to a different person. After each start, a node needs {count} of the\n\
              keys. Without {count} keys, all data is lost."
+        ),
+        false if has_emergency_keys => format!(
+            "Give each key holder the two keys with one number. The nodes unseal themselves.\n\
+             With {count} of the recovery keys, you can create a new root token.\n\n\
+             Keep the emergency keys, the root token and snapshots away from this machine.\n\
+             If it is lost, \"operator setup -restore\" needs them, and nothing else. Whoever\n\
+             has {count} of the emergency keys and a snapshot can read all data. If you revoke\n\
+             the root token, keep an administrator's password in its place."
         ),
         false => format!(
             "Give each key to a different person. The nodes unseal themselves. With {count} of\n\
@@ -215,20 +261,12 @@ fn write_keys(file: &Path, fields: &Map<String, Value>) -> Outcome {
     files::write(file, text.as_bytes(), Readers::Nobody)
 }
 
-/// Returns the keys and the root token, each encrypted if it has a PGP key.
-fn encrypted(plan: &KeyPlan, new: &NewKeys) -> Outcome<(Vec<String>, String)> {
-    let keys = if plan.pgp_keys.is_empty() {
-        new.keys.clone()
-    } else {
-        let pairs = new.keys_hex.iter().zip(&plan.pgp_keys);
-        pairs.map(|(key, pgp_key)| encrypt(key, pgp_key)).collect::<Outcome<_>>()?
-    };
-
-    let root_token = match &plan.root_token_pgp_key {
-        Some(pgp_key) => encrypt(&new.root_token, pgp_key)?,
-        None => new.root_token.clone(),
-    };
-    Ok((keys, root_token))
+/// Returns a set of keys, each encrypted if its holder has a PGP key.
+fn for_holders(plan: &KeyPlan, keys: &[String], keys_hex: &[String]) -> Outcome<Vec<String>> {
+    if plan.pgp_keys.is_empty() {
+        return Ok(keys.to_vec());
+    }
+    keys_hex.iter().zip(&plan.pgp_keys).map(|(key, pgp_key)| encrypt(key, pgp_key)).collect()
 }
 
 /// Returns a PGP message in base64.
@@ -249,6 +287,7 @@ pub(super) fn after_keys(wizard: &Wizard, plan: &Plan, result: &FirstNode<'_>) {
     let mut parts =
         vec![format!("Use the cluster:\n\n{}\n  strongroom login", exports(&wizard.layout, plan))];
     if plan.has_lock() {
+        parts.extend(static_key::join_advice(&wizard.layout, plan));
         let sudo = if wizard.layout.is_packaged() { "sudo " } else { "" };
         let (credential, source) = match result.credential.as_deref() {
             Some(credential) if !has_file => (credential, ""),
@@ -265,6 +304,7 @@ pub(super) fn after_keys(wizard: &Wizard, plan: &Plan, result: &FirstNode<'_>) {
         ));
     }
 
+    parts.extend(plan.unseal_from_peers.then(|| UNSEALS_FROM_PEERS.to_owned()));
     parts.push(outlook(plan).to_owned());
     out::line(&parts.join("\n\n"));
 }
@@ -354,6 +394,9 @@ pub(super) fn node(wizard: &Wizard, plan: &Plan, node: &LocalNode<'_>, is_second
     let mut text = format!("{heading}\n\n{exports}\n  strongroom operator {command}");
     if awaits_vote && state == NodeState::Sealed {
         text.push_str(&format!("\n\n{JOINS_LOCK_LATER}"));
+    }
+    if plan.unseal_from_peers {
+        text.push_str(&format!("\n\n{UNSEALS_FROM_PEERS}"));
     }
     if is_second {
         let advice = if plan.storage.is_clustered() { TWO_NODES } else { TWO_NODES_WITH_LOCK };

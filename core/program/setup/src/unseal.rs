@@ -7,8 +7,9 @@ use std::{
 };
 
 use client::{NodeSealStatus, Reason, StatusCode};
-use serde_json::{Value, json};
-use terminal::{Outcome, pairs, pasted};
+use crypto::Secret;
+use serde_json::json;
+use terminal::{Outcome, key_file, pairs, pasted};
 
 use super::{
     Wizard,
@@ -20,8 +21,9 @@ use super::{
     wording::sentence,
 };
 
-/// Fields with unseal keys in the JSON output of this command and of `operator init`.
-const KEY_FIELDS: [&str; 3] = ["keys", "unseal_keys_b64", "keys_base64"];
+/// The keys of one Shamir seal.
+pub(super) type KeySet = Vec<Secret<String>>;
+
 /// Time for which a key is sent again to a node that is not ready for it.
 const RETRY_TIMEOUT: Duration = Duration::from_secs(60);
 
@@ -32,15 +34,21 @@ pub(super) fn if_possible(wizard: &Wizard, plan: &Plan, node: &LocalNode<'_>) ->
     }
 
     if plan.has_shamir_seal() {
-        let source = wizard.answers.text(UNSEAL_KEYS_FILE);
-        let asks = source.map_or(wizard.dialog.asks(), |it| it == "-" && stdin().is_terminal());
-        if asks {
+        if asks_for_keys(wizard) {
             if !with_typed_keys(wizard, node)? {
                 return Ok(());
             }
-        } else if let Some(source) = source {
+        } else if let Some(source) = wizard.answers.text(UNSEAL_KEYS_FILE) {
             let refuse = |problem| wizard.answers.refuse(UNSEAL_KEYS_FILE, problem);
-            with_keys(wizard, node, &read(source).map_err(refuse)?).map_err(refuse)?;
+            // Either set in the output of the first node may have become the unseal keys.
+            let mut sent = Ok(());
+            for keys in read(source).map_err(refuse)? {
+                sent = with_keys(wizard, node, None, keys.iter().map(Secret::expose));
+                if sent.is_ok() {
+                    break;
+                }
+            }
+            sent.map_err(refuse)?;
         } else {
             return Ok(());
         }
@@ -51,6 +59,12 @@ pub(super) fn if_possible(wizard: &Wizard, plan: &Plan, node: &LocalNode<'_>) ->
     Ok(())
 }
 
+/// Reports whether keys come from the terminal.
+pub(super) fn asks_for_keys(wizard: &Wizard) -> bool {
+    let source = wizard.answers.text(UNSEAL_KEYS_FILE);
+    source.map_or(wizard.dialog.asks(), |it| it == "-" && stdin().is_terminal())
+}
+
 /// Checks the file with the unseal keys before anything is changed.
 pub(super) fn check_file(answers: &Answers) -> Outcome {
     let Some(path) = answers.text(UNSEAL_KEYS_FILE).filter(|path| *path != "-") else {
@@ -59,16 +73,17 @@ pub(super) fn check_file(answers: &Answers) -> Outcome {
     read(path).map(drop).map_err(|problem| answers.refuse(UNSEAL_KEYS_FILE, problem))
 }
 
-/// Sends keys until the node has enough of them.
-pub(super) fn with_keys(
+/// Sends keys until the node has enough of them. `seal` is `None` for the main seal.
+pub(super) fn with_keys<'k>(
     wizard: &Wizard,
     node: &LocalNode<'_>,
-    keys: &[String],
+    seal: Option<&str>,
+    keys: impl IntoIterator<Item = &'k String>,
 ) -> Result<(), String> {
     reset(wizard, node);
     let mut threshold = 0;
     for key in keys {
-        match send(wizard, node, key)? {
+        match send(wizard, node, seal, key)? {
             // The progress returns to zero when the node has enough keys.
             status if status.progress == 0 => return Ok(()),
             status => threshold = status.t,
@@ -92,7 +107,7 @@ fn with_typed_keys(wizard: &Wizard, node: &LocalNode<'_>) -> Outcome<bool> {
             return Ok(false);
         }
 
-        match send(wizard, node, pasted::key(&typed)) {
+        match send(wizard, node, None, pasted::key(&typed)) {
             Ok(after) if after.progress == 0 => return Ok(true),
             Ok(after) if after.progress == status.progress => {
                 wizard.dialog.reject("The node already has this key; enter another one.");
@@ -110,11 +125,20 @@ fn reset(wizard: &Wizard, node: &LocalNode<'_>) {
 }
 
 /// Sends one unseal key. Retries while the node responds that it is not ready.
-fn send(wizard: &Wizard, node: &LocalNode<'_>, key: &str) -> Result<NodeSealStatus, String> {
+fn send(
+    wizard: &Wizard,
+    node: &LocalNode<'_>,
+    seal: Option<&str>,
+    key: &str,
+) -> Result<NodeSealStatus, String> {
+    let body = json!({ "key": key, "seal": seal.unwrap_or_default() });
     let begin = Instant::now();
     loop {
-        let error = match wizard.runtime.block_on(node.client.unseal(key)) {
-            Ok(status) => return Ok(status),
+        let error = match wizard.runtime.block_on(node.client.write("sys/unseal", &body)) {
+            Ok(reply) => {
+                let status = serde_json::from_str(&reply.text);
+                return status.map_err(|error| format!("cannot read the seal status: {error}"));
+            }
             Err(error) => error,
         };
         let is_early = error.status() == Some(StatusCode::SERVICE_UNAVAILABLE);
@@ -130,36 +154,18 @@ fn send(wizard: &Wizard, node: &LocalNode<'_>, key: &str) -> Result<NodeSealStat
     }
 }
 
-/// Returns the keys in a file or in standard input: JSON, a saved output, or one key in each line.
-fn read(source: &str) -> Result<Vec<String>, String> {
-    let text = match source {
+/// Returns the sets of keys in a file or in standard input: a saved output, or one key in each line.
+pub(super) fn read(source: &str) -> Result<Vec<KeySet>, String> {
+    let text = Secret::new(match source {
         "-" => pairs::read_stdin()?,
         path => pairs::read_file(&layout::absolute(path)?.to_string_lossy())?,
-    };
+    });
 
-    let keys = match serde_json::from_str(&text) {
-        Ok(Value::Object(fields)) => keys_in_json(&fields),
-        _ => keys_in_lines(&text),
-    };
-    if keys.is_empty() {
+    let sets = key_file::parse(text.expose());
+    if sets.is_empty() {
         return Err("it has no unseal key; give the output of the first node, or one key in each \
                     line"
             .to_owned());
     }
-    Ok(keys)
-}
-
-fn keys_in_json(fields: &serde_json::Map<String, Value>) -> Vec<String> {
-    let list = KEY_FIELDS.iter().find_map(|name| fields.get(*name)?.as_array());
-    list.into_iter().flatten().filter_map(Value::as_str).map(str::to_owned).collect()
-}
-
-/// Returns the keys of the lines with a label, or those of all lines if none has a label.
-fn keys_in_lines(text: &str) -> Vec<String> {
-    let is_labelled = |line: &str| pasted::clean(line).starts_with("Unseal Key");
-    let lines = text.split(['\r', '\n']);
-    let has_labels = lines.clone().any(is_labelled);
-
-    let keys = lines.filter(|line| !has_labels || is_labelled(line)).map(pasted::key);
-    keys.filter(|key| !key.is_empty()).map(str::to_owned).collect()
+    Ok(sets.into_iter().map(|lines| lines.into_iter().map(|(_, key)| key).collect()).collect())
 }

@@ -88,7 +88,7 @@ impl StoredKeys {
     }
 
     /// Returns a new storage that has only these entries.
-    pub(crate) async fn to_storage(&self) -> Result<Arc<Inmem>> {
+    pub async fn to_storage(&self) -> Result<Arc<Inmem>> {
         // An unseal works without the copies of the seals' keys.
         let is_needed =
             |key: &&String| *key != SHAMIR_KEK && !key.starts_with(seal_key::OTHERS_FOLDER);

@@ -33,7 +33,7 @@ enum Victim {
 }
 
 /// Kills the wizard as soon as it has reported a step.
-fn kill_after(machine: &Machine, flags: &[&str], step: &str) {
+pub(super) fn kill_after(machine: &Machine, flags: &[&str], step: &str) {
     let mut wizard =
         machine.wizard(flags).stdout(Stdio::null()).stderr(Stdio::piped()).spawn().unwrap();
     let lines = BufReader::new(wizard.stderr.take().unwrap()).lines().map(Result::unwrap);

@@ -91,7 +91,7 @@ impl Drop for Terminal<'_> {
     }
 }
 
-fn values<'l>(lines: &'l [String], label: &str) -> Vec<&'l str> {
+pub(super) fn values<'l>(lines: &'l [String], label: &str) -> Vec<&'l str> {
     let labelled = lines.iter().filter(|line| line.contains(label));
     labelled.map(|line| line.rsplit(' ').next().unwrap()).collect()
 }
@@ -110,7 +110,8 @@ fn a_person_sets_up_a_pair_by_answering_questions() {
     terminal.answer("do clients use to reach", &format!("{}\r", first.address));
     terminal.answer("do the other nodes use", ENTER);
     terminal.answer("the name of this node", "anna\r");
-    for question in ["Which seal protects", "TLS certificate come from", "Which other names"] {
+    terminal.answer("Which seal protects", ENTER);
+    for question in ["unseal each other?", "TLS certificate come from", "Which other names"] {
         terminal.answer(question, ENTER);
     }
     terminal.answer("How many key shares", "3\r");
@@ -142,6 +143,8 @@ fn a_person_sets_up_a_pair_by_answering_questions() {
     cluster.write_secret();
     cluster.expect_secret(&second);
     assert_eq!(cluster.voters(), 2);
+    let configuration = fs::read_to_string(second.dir.join("strongroom.hcl")).unwrap();
+    assert!(!configuration.contains("unseal_from_peers"), "{configuration}");
     let log = fs::read_to_string(cluster.first.dir.join("audit.log")).unwrap();
     assert!(log.contains("cubbyhole/app"), "{log}");
     // A standby forwards requests until it has loaded its state, which opens its audit devices.

@@ -144,7 +144,8 @@ impl Interview<'_> {
     }
 
     /// Returns the seal of the cluster with its secrets. Checks that it has the cluster's key: a
-    /// node with another key would spend its credential, and then never unseal.
+    /// node with another key would spend its credential, and then never unseal. The cluster offers
+    /// no such check for an anonymous seal.
     pub(super) fn cluster_seal(
         &self,
         shared: &Provider,
@@ -154,7 +155,7 @@ impl Interview<'_> {
     ) -> Outcome<Selection> {
         self.until_accepted(SEAL, || {
             let seal = self.inherited_seal(shared, plugins, proven)?;
-            if seal.kind == SHAMIR {
+            if seal.kind == SHAMIR || seal.is_anonymous {
                 return Ok(Some(seal));
             }
 

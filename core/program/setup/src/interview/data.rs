@@ -1,10 +1,9 @@
 //! The questions for existing data, the audit log and the snapshots.
 
-use std::{fs::File, path::Path};
+use std::path::Path;
 
-use serde_json::Value;
 use server::peer::SharedSettings;
-use terminal::{Outcome, pairs};
+use terminal::Outcome;
 
 use super::Interview;
 use crate::{
@@ -12,24 +11,20 @@ use crate::{
     plan::{Duties, Origin, Role, SHAMIR, Selection},
     questions::{
         AS_ORIGINAL, AUDIT_LOG, DAILY_SNAPSHOTS, IMPORTED, KEY_SHARES, KEY_THRESHOLD, KEYS_FILE,
-        LOGIN_PASSWORD_FILE, LOGIN_PATH, LOGIN_USER, PGP_KEYS, Question, RESTORE,
-        ROOT_TOKEN_PGP_KEY, SEAL, TEST_COPY, TOKEN_FILE, UNSEAL_KEYS_FILE,
+        KV, LOGIN_PASSWORD_FILE, LOGIN_PATH, LOGIN_USER, PGP_KEYS, Question, RESTORE,
+        ROOT_TOKEN_PGP_KEY, TEST_COPY, TOKEN_FILE, UNSEAL_KEYS_FILE,
     },
-    unseal,
+    snapshot_seal, unseal,
 };
-
-/// Storage key of the main seal's configuration, which is not encrypted.
-const SEAL_CONFIG: &str = "core/seal-config";
-/// Storage key that exists only if further seals protect the data.
-const OTHER_SEALS: &str = "core/seals";
 
 impl Interview<'_> {
     /// Returns where the data of the first node comes from, and checks that the node can use it.
+    /// The seal gets a name if it replaces the lost seal of a snapshot.
     pub(super) fn origin(
         &self,
         storage: &Selection,
         lock: Option<&Selection>,
-        seal: &Selection,
+        seal: &mut Selection,
     ) -> Outcome<Origin> {
         let answers = self.answers;
         let origin = match answers.text(RESTORE).map(layout::absolute) {
@@ -44,10 +39,12 @@ impl Interview<'_> {
 
         let of_new_keys = [KEY_SHARES, KEY_THRESHOLD, PGP_KEYS, ROOT_TOKEN_PGP_KEY, KEYS_FILE];
         answers.forbid(&of_new_keys, "the existing data keeps its keys; remove this answer")?;
+        answers.forbid(&[KV], "the existing data keeps its secrets engines; remove this answer")?;
 
         let folder = self.layout.data_folder();
+        let mut records = None;
         if let Origin::Snapshot(path) = &origin {
-            self.check_snapshot(path, seal)?;
+            records = Some(snapshot_seal::read(self.wizard, path)?);
         } else if storage.is_local() && !files::has_content(&folder) {
             let problem = format!("{} is empty; import into this folder first", folder.display());
             return Err(answers.refuse(IMPORTED, problem));
@@ -58,7 +55,9 @@ impl Interview<'_> {
 
         unseal::check_file(answers)?;
         access::check_answers(answers, self.dialog)?;
-        if !self.dialog.asks() && seal.kind == SHAMIR && !answers.has(UNSEAL_KEYS_FILE) {
+        if let Some(records) = records {
+            snapshot_seal::check(self.wizard, &records, seal)?;
+        } else if !self.dialog.asks() && seal.kind == SHAMIR && !answers.has(UNSEAL_KEYS_FILE) {
             let problem = "the command needs the unseal keys of the existing data; give their file";
             return Err(answers.refuse(UNSEAL_KEYS_FILE, problem));
         }
@@ -81,39 +80,14 @@ impl Interview<'_> {
         Err(answers.refuse(RESTORE, problem))
     }
 
-    /// Reads a whole snapshot, and checks that the selected type of seal protects it.
-    fn check_snapshot(&self, path: &Path, seal: &Selection) -> Outcome {
-        let refuse =
-            |why: String| self.answers.refuse(RESTORE, format!("{}: {why}", path.display()));
-        let file = File::open(path).map_err(|error| refuse(pairs::cause(&error)))?;
-
-        let mut config = Value::Null;
-        let mut has_other_seals = false;
-        let read = self.dialog.during("Checking the snapshot", |_| {
-            snapshot::read(&file, |key, value| {
-                has_other_seals |= key == OTHER_SEALS;
-                if key == SEAL_CONFIG {
-                    config = serde_json::from_slice(&value).unwrap_or_default();
-                }
-                Ok(())
-            })
-        });
-        read.map_err(|error| refuse(error.to_string()))?;
-
-        match config.get("type").and_then(Value::as_str) {
-            Some(kind) if kind != seal.kind && !has_other_seals => Err(self.answers.refuse(
-                SEAL,
-                format!("the seal {kind:?} protects the snapshot; select it, with the same key"),
-            )),
-            _ => Ok(()),
-        }
-    }
-
-    /// Asks whether the first node keeps an audit log and daily snapshots.
-    pub(super) fn duties(&self) -> Outcome<Duties> {
+    /// Asks whether the first node keeps an audit log and daily snapshots. A new cluster gets
+    /// `secret/` without a question.
+    pub(super) fn duties(&self, origin: &Origin) -> Outcome<Duties> {
+        let is_default = self.answers.text(KV).is_none() && self.dialog.asks();
         Ok(Duties {
             audit_log: self.offer(AUDIT_LOG)?,
             daily_snapshots: self.offer(DAILY_SNAPSHOTS)?,
+            mounts_kv: *origin == Origin::New && (is_default || self.answers.is(KV)),
         })
     }
 
@@ -132,7 +106,7 @@ impl Interview<'_> {
                 folder.display()
             ));
         }
-        Duties { audit_log: shared.audit_log, daily_snapshots }
+        Duties { audit_log: shared.audit_log, daily_snapshots, mounts_kv: false }
     }
 
     /// Returns the answer to a question for an optional feature. The default is yes in a prompt,

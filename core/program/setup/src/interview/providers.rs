@@ -1,10 +1,12 @@
 //! The questions for the storage, the HA lock and the seal.
 
 mod inherited;
+mod tang;
 
 use std::path::Path;
 
 use offline::checks;
+use plugin_api::WrapMode;
 use server::{Placement, ProviderInfo, ProviderKind, Setting, SettingType, peer::Provider};
 use terminal::{Failure, Outcome};
 
@@ -18,6 +20,7 @@ use crate::{
         HA_STORAGE, HA_STORAGE_SETTING, NODES, PAIR, Question, SEAL, SEAL_SETTING, STORAGE,
         STORAGE_SETTING,
     },
+    static_key,
     wording::sentence,
 };
 
@@ -49,7 +52,7 @@ struct Slot<'a> {
     settings: &'static Question,
     node_id: &'a str,
     lock: LockRole,
-    /// What the cluster uses, if this node joins one.
+    /// What the cluster uses, if this node joins one. Or the defaults of a first node's static seal.
     inherited: Option<&'a Provider>,
     key_grant: Option<&'a KeyGrant>,
     /// The seal with which this node has proved the cluster's key.
@@ -159,7 +162,10 @@ impl Interview<'_> {
     /// Returns the seal of a new cluster.
     pub(super) fn seal(&self) -> Outcome<Selection> {
         self.until_accepted(SEAL, || {
-            self.configure(SEAL_SLOT, self.provider(SEAL_SLOT, &|_| true)?)
+            let provider = self.provider(SEAL_SLOT, &|_| true)?;
+            static_key::for_first_node(self.wizard, &provider.name, |inherited| {
+                self.configure(Slot { inherited, ..SEAL_SLOT }, provider)
+            })
         })
     }
 
@@ -170,7 +176,16 @@ impl Interview<'_> {
                            -join=JOIN_TOKEN";
             return Err(self.answers.refuse(SEAL, problem));
         }
-        let has_key = |seal: &ProviderInfo| seal.name != SHAMIR;
+
+        let is_anonymous = |seal: &ProviderInfo| seal.wrap_mode == WrapMode::Anonymous;
+        let mut anonymous = self.of_kind(ProviderKind::Seal).filter(|it| is_anonymous(it));
+        if anonymous.any(|seal| self.answers.text(SEAL) == Some(&seal.name)) {
+            let problem = "this seal authenticates nobody, so it cannot admit a node; replace \
+                           -join-address with -join=JOIN_TOKEN";
+            return Err(self.answers.refuse(SEAL, problem));
+        }
+
+        let has_key = |seal: &ProviderInfo| seal.name != SHAMIR && !is_anonymous(seal);
         self.until_accepted(SEAL, || self.configure(SEAL_SLOT, self.provider(SEAL_SLOT, &has_key)?))
     }
 
@@ -230,6 +245,7 @@ impl Interview<'_> {
             key_grant: slot.key_grant.cloned(),
             proof_names: slot.proof_names.to_vec(),
             properties: provider.properties,
+            is_anonymous: provider.wrap_mode == WrapMode::Anonymous,
             ..Selection::default()
         };
 
@@ -248,7 +264,11 @@ impl Interview<'_> {
 
         let mut known = provider.settings.to_vec();
         known.retain(|it| !is_local || selection.directory_setting() != Some(&*it.name));
+        known.retain(|it| !tang::is_thumbprint(provider, it));
         selection.settings = self.settings(slot.settings, &known, slot.inherited)?;
+        if self.pin_tang_server(provider, &mut selection.settings)?.is_none() {
+            return Ok(None);
+        }
         if provider.settings.is_empty() && slot.inherited.is_none() && given.is_empty() {
             self.ask_free_settings(&provider.name, &mut selection.settings)?;
         }

@@ -12,6 +12,7 @@ use crate::{
     interview::Interview,
     plan::{KeyGrant, Selection},
     questions::{HA_STORAGE, HA_STORAGE_SETTING},
+    static_key,
     wording::sentence,
 };
 
@@ -55,7 +56,8 @@ impl Interview<'_> {
         plugins: &ClusterPlugins,
         proven: Option<&Selection>,
     ) -> Outcome<Selection> {
-        self.inherited(Slot { proven, ..SEAL_SLOT }, shared, plugins.seal.as_ref())
+        let shared = static_key::for_joining_node(self.wizard, shared);
+        self.inherited(Slot { proven, ..SEAL_SLOT }, &shared, plugins.seal.as_ref())
     }
 
     /// Finds this machine's form of a provider of the cluster, and completes its settings. `plugin`
