@@ -1,6 +1,7 @@
 //! Runs the commands of the cluster guides on machines that are network namespaces.
 
 mod machines;
+mod one_server;
 mod page;
 mod production;
 mod user;

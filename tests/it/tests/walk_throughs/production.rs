@@ -60,7 +60,7 @@ fn each_command_of_the_backup_guide_is_followed() {
 }
 
 /// Returns a folder with the program where the package has it. Building the package takes long.
-fn unpacked_program() -> TempDir {
+pub(super) fn unpacked_program() -> TempDir {
     let folder = TempDir::new().unwrap();
     let programs = folder.path().join("unpacked/usr/bin");
 

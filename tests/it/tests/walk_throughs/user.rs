@@ -19,7 +19,7 @@ pub(super) struct User<'m> {
     machines: &'m Machines,
     /// The commands that have set variables in the shell of each machine.
     variables: BTreeMap<&'static str, String>,
-    /// Unseal keys. The next one to enter is the first.
+    /// Unseal keys or emergency keys. The next one to enter is the first.
     keys: Vec<String>,
     pub(super) root_token: String,
     /// The password of the first administrator.
@@ -141,7 +141,7 @@ impl<'m> User<'m> {
         let keys = ["Key (will be hidden)", "of 3 (will be hidden)"];
         let passwords = ["Password (will be hidden)", "Enter the password"];
         // The wizard draws its question again after each letter.
-        let redrawn = ["Unseal key 1 of", "Unseal key 2 of", "Unseal key 3 of", passwords[1]];
+        let redrawn = ["key 1 of 3\r", "key 2 of 3\r", "key 3 of 3\r", passwords[1]];
         let asked = |question: &str| {
             let count = screen.matches(question).count();
             if redrawn.contains(&question) { count.min(1) } else { count }
@@ -186,7 +186,8 @@ impl<'m> User<'m> {
     /// Notes the keys, the root token and the join token that a command has printed.
     fn take_notes(&mut self, screen: &str) {
         for (label, value) in screen.lines().filter_map(|line| line.split_once(": ")) {
-            if label.contains("Unseal Key ") && !label.contains("hidden") {
+            let is_key = label.contains("Unseal Key ") || label.contains("Emergency Key ");
+            if is_key && !label.contains("hidden") {
                 self.keys.push(value.to_owned());
             } else if label == "Initial Root Token" {
                 value.clone_into(&mut self.root_token);
