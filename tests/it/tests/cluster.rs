@@ -36,6 +36,7 @@ mod old_release;
 mod outage;
 mod partition;
 pub(crate) mod paused_request;
+mod peer_unseal;
 mod plugins;
 pub(crate) mod raft;
 mod raft_lock;
