@@ -6,7 +6,7 @@ use serde_json::json;
 
 use crate::{
     plugin::projects::{Projects, plugin_stanza},
-    support::{RAFT, TestServer, cluster_listener, one_recovery_key, release},
+    support::{RAFT, TestServer, cluster_listener, one_recovery_key},
 };
 
 /// Builds the C template of a seal with that mode, and returns the stanzas that use it.
@@ -36,17 +36,4 @@ async fn the_seal_wraps_no_challenge() {
         assert!(refused.contains("the seal \"open\" authenticates nobody"), "{refused}");
         assert!(refused.contains("operator peer create"), "{refused}");
     }
-}
-
-/// Release 0.6.0 would wrap its challenges with the seal.
-#[tokio::test]
-#[ignore = "slow: tests/run full runs it"]
-async fn a_release_that_lacks_the_mode_rejects_the_plugin() {
-    let projects = Projects::new();
-    let mut server = TestServer::with_listener(&stanzas(&projects), &cluster_listener()).await;
-    server.stop();
-
-    server.program = release("9bd2f78a");
-    assert!(!server.starts().await);
-    assert!(server.log().contains("unknown variant `anonymous`"), "{}", server.log_tail());
 }

@@ -38,7 +38,6 @@ const ALLOWED: &[(&str, usize)] = &[
     ("base/config/src/initialize.rs", 1),
     ("base/config/src/registration.rs", 1),
     ("program/offline/src/checks/system.rs", 1),
-    ("requests/node/src/lifecycle/independent_seal.rs", 1),
     ("requests/supervision/src/probes", 3),
     ("requests/sys/src/recover/mounts.rs", 2),
     ("services/replication/src/link/profile.rs", 1),

@@ -19,6 +19,7 @@ const PROBE_TIME_MAX: Duration = Duration::from_secs(5);
 /// Returns the probe that a request asks to encrypt.
 pub(crate) fn find_probe(request: &Request) -> Option<StopProbe> {
     StopProbe::parse(request.data.get("plaintext")?.as_str()?)
+        .filter(|_| request.operation.writes())
 }
 
 impl Node {
@@ -43,7 +44,7 @@ impl Node {
         probe: StopProbe,
         response: &Response,
     ) -> Result<()> {
-        if response.mount_type.as_deref() != Some("transit") {
+        if !matches!(response.members(), Some(Ok(data)) if data.contains_key("ciphertext")) {
             return Ok(());
         }
 
