@@ -96,8 +96,8 @@ impl Node {
         Ok(())
     }
 
-    /// Replaces the ticket now, once a day, and whenever the barrier lacks it. Returns when the node
-    /// is sealed.
+    /// Replaces the ticket now, once a day, and whenever the barrier lacks it. Also watches the
+    /// records of all nodes. Returns when the node is sealed.
     async fn keep_ticket_current(&self, peers: &PeerUnseal, unsealed: &Unsealed) {
         let mut replaced_at = None;
         let mut failing_since = None;
@@ -130,6 +130,8 @@ impl Node {
         unsealed: &Unsealed,
         replaced_at: &mut Option<Timestamp>,
     ) -> Result<(), Failure> {
+        peers.watch_records(&unsealed.barrier).await?;
+
         let now = self.facts.clock.now();
         // The clock may have been set back.
         let is_fresh = replaced_at.is_some_and(|at| now.duration_since(at).abs() < TICKET_AGE_MAX);

@@ -3,7 +3,7 @@
 //! The member list proves too little, because a sealed node can write it and IDs are reused. So each
 //! unsealed node registers a random *ticket*. The node keeps it on its disk (`ticket`), and the
 //! barrier keeps its hash (`records`). A registration needs the present root key, so a ticket gives
-//! a node nothing that it has not had.
+//! a node nothing that it has not had. A record that comes back is ignored (`versions`).
 //!
 //! `member` asks, and `active` answers. `exchange` has their messages.
 
@@ -12,6 +12,7 @@ mod exchange;
 mod member;
 pub mod records;
 mod ticket;
+mod versions;
 
 use std::{
     fmt::Display,
@@ -53,7 +54,7 @@ struct Service(Weak<PeerUnseal>);
 pub enum Reason {
     /// The node's disk has no intact ticket.
     NoTicket,
-    /// The node cannot read or write its ticket file.
+    /// The node cannot read or write its ticket file, or the file of the versions.
     TicketFile,
     /// The cluster has no leader, or its leader is not active.
     NoActiveNode,
@@ -174,7 +175,7 @@ impl Reason {
 
         match self {
             Self::NoTicket => because!("it has no unseal ticket yet" => "enter the unseal keys"),
-            Self::TicketFile => because!("it cannot use the file of its unseal ticket"
+            Self::TicketFile => because!("it cannot use the files of its unseal ticket"
                 => "correct what its log names"),
             Self::NoActiveNode => because!("no node is active"
                 => "start a majority of the voters, and enter the unseal keys on one of them"),

@@ -8,9 +8,9 @@ use barrier::Class;
 use cluster::{PeerTransport, UnsealChannel};
 use ha::LeaderLeaseState;
 use logical::{Operation, Request};
-use plugin_api::{Connection, NodeIdentity, Op, PeerService};
+use plugin_api::{Connection, NodeIdentity, Op, PeerService, Storage};
 use serde_json::{Value, json};
-use supervision::cluster::peer_unseal::Reason;
+use supervision::cluster::peer_unseal::{PeerUnseal, Reason};
 use testkit::poll::until;
 
 use super::{
@@ -96,6 +96,55 @@ async fn an_image_from_before_the_last_unseal_is_worthless() {
 
     cluster.restart(&disk).await.stop().await;
     assert_eq!(cluster.ask(&image).await, Err(Reason::Outdated));
+}
+
+#[tokio::test]
+async fn a_record_that_a_member_writes_back_makes_no_image_valid() {
+    let (cluster, _disk, first) = Cluster::start(Vec::new()).await;
+    let (disk, removed) = (cluster.add("b").await, cluster.add("c").await);
+    let next_disk = cluster.add("d").await;
+
+    // An image has the key of a member, so its holder can write what the image contains.
+    let images = [disk.image(), removed.image()];
+    let mut old_records = Vec::new();
+    for image in &images {
+        let key = format!("core/peers/unseal/{}", cluster.boot(image).await.identity.fingerprint);
+        let value = first.replica.get(op(), &key).await.unwrap().unwrap().value;
+        old_records.push((key, value));
+    }
+
+    cluster.restart(&disk).await.stop().await;
+    cluster.client(&first).write("sys/storage/raft/remove-peer", json!({"server_id": "c"})).await;
+    cluster.restart(&next_disk).await.stop().await;
+    first.stop().await;
+
+    // The records come back while all nodes are stopped. The removed node is listed again.
+    let copies = [cluster.boot(&images[0]).await, cluster.boot(&images[1]).await];
+    let next = cluster.boot(&next_disk).await;
+    for (key, value) in old_records {
+        next.replica.put(op(), &key, value).await.unwrap();
+    }
+
+    // Without its task, the node deletes nothing.
+    let channel = next.transport.clone();
+    let peers = PeerUnseal::start(&next.node.facts, channel, next_disk.ticket_file());
+    cluster.enter_key(&next).await;
+    cluster.elect(&next).await;
+    for copy in &copies {
+        assert_eq!(copy.ask().await, Err(Reason::NoRecord));
+        assert!(copy.has_record().await);
+    }
+
+    drop(peers);
+    let _next = next.with_task();
+    until("the deletion", async || !copies[0].has_record().await).await;
+
+    // The real node needs the keys once.
+    let second = cluster.boot(&disk).await.with_task();
+    cluster.enter_key(&second).await;
+    until("a new record", async || second.has_record().await).await;
+    second.stop().await;
+    assert_eq!(cluster.ask(&disk).await, Ok(()));
 }
 
 #[tokio::test]

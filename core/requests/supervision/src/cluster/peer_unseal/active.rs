@@ -16,6 +16,7 @@ use super::{
     exchange::{Content, Exchange, ExchangeNonce, Message, Purpose, STEP_MAX, Session, unexpected},
     records,
     ticket::{self, TICKETS_MAX, Ticket},
+    versions::Versions,
 };
 use crate::proof::Admissions;
 
@@ -101,7 +102,9 @@ impl PeerUnseal {
         let confirmation = session.encrypt(root_key.expose(), Content::Confirmation, b"")?;
         drop(root_key);
 
-        records::replace(&self.facts, active, &member.fingerprint, stored_hash, hash).await?;
+        let seen = Versions::read(&self.tickets).await?;
+        records::replace(&self.facts, active, &member.fingerprint, stored_hash, hash, &seen)
+            .await?;
         Ok(confirmation)
     }
 
@@ -140,7 +143,10 @@ impl PeerUnseal {
         active: &Active,
         fingerprint: &str,
     ) -> Result<(NodeIdentity, String), Failure> {
-        records::look_up(&self.facts, &TransactionView(&active.begin()), fingerprint).await
+        // The reason `TicketFile` would send the member's operator to the wrong node.
+        let seen = Versions::read(&self.tickets).await;
+        let seen = seen.map_err(|failure| Reason::Failed.with(failure.detail))?;
+        records::look_up(&self.facts, &TransactionView(&active.begin()), fingerprint, &seen).await
     }
 
     /// Logs why a member has got nothing, unless that was the last result for this member too.

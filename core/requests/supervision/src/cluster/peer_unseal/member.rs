@@ -16,6 +16,7 @@ use super::{
     exchange::{Content, Exchange, Message, Purpose, STEP_MAX, Session, silent, unexpected},
     members, records,
     ticket::{self, Ticket},
+    versions::Versions,
 };
 
 /// Time between two checks whether this node has applied the writes of the active node.
@@ -59,10 +60,25 @@ impl PeerUnseal {
         RootKey::new(key).map_err(|error| Reason::Failed.with(error))
     }
 
+    /// Notes the versions of all records on this node's disk. The active node also deletes the
+    /// records that have come back. Calls must not overlap.
+    pub async fn watch_records(&self, barrier: &Barrier) -> Result<(), Failure> {
+        let before = Versions::read(&self.tickets).await?;
+        let seen = records::note_all(&TransactionView(&barrier.begin()), before.clone()).await?;
+        if seen != before {
+            seen.clone().write(&self.tickets).await?;
+        }
+
+        let Ok(active) = self.facts.active() else { return Ok(()) };
+        Ok(records::delete_replayed(&active, &seen).await?)
+    }
+
     /// Reports whether this node's copy of the barrier has the hash of the ticket on its disk.
     pub async fn has_registered_ticket(&self, barrier: &Barrier) -> Result<bool, Failure> {
         let own = self.facts.clustered()?.this_node();
-        let stored = records::stored_hash(&TransactionView(&barrier.begin()), &own).await?;
+        // The versions that a standby has seen may be above those that the active node writes.
+        let any = Versions::default();
+        let stored = records::stored_hash(&TransactionView(&barrier.begin()), &own, &any).await?;
 
         let tickets = self.tickets.read().await?;
         Ok(matches!(tickets.as_slice(), [only] if ticket::hash(only) == stored))
@@ -78,8 +94,8 @@ impl PeerUnseal {
                 let own = self.facts.clustered()?.this_node().fingerprint;
                 let (_, former) = self.look_up(&active, &own).await?;
                 let ticket = self.tickets.add(former.as_bytes()).await?;
-                records::replace(&self.facts, &active, &own, &former, ticket::hash(&ticket))
-                    .await?;
+                let (hash, seen) = (ticket::hash(&ticket), Versions::read(&self.tickets).await?);
+                records::replace(&self.facts, &active, &own, &former, hash, &seen).await?;
                 ticket
             }
             Err(_) => self.register(barrier).await?,

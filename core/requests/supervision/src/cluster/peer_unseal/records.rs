@@ -16,7 +16,7 @@ use serde::{Deserialize, Serialize};
 use sys::HaNode;
 use tokio::time::sleep;
 
-use super::{Failure, Reason, members};
+use super::{Failure, Reason, members, versions::Versions};
 use crate::{facts::Facts, proof::Admissions};
 
 const RECORDS: Collection<Record> = Collection::new(UNSEAL_TICKETS);
@@ -30,6 +30,15 @@ struct Record {
     /// SHA-256 hash of the ticket, in hex. `None` marks a revoked node, which may still be unsealed
     /// and would otherwise register again.
     ticket_hash: Option<String>,
+    /// Number that grows with each write for this key.
+    version: i64,
+}
+
+impl Record {
+    /// Reports whether this record has a hash that was replaced or deleted, and has come back.
+    fn is_replayed(&self, fingerprint: &str, seen: &Versions) -> bool {
+        self.ticket_hash.is_some() && seen.is_superseded(fingerprint, self.version)
+    }
 }
 
 /// Reads a record. A corrupt one counts as missing, so that the next registration replaces it.
@@ -37,11 +46,30 @@ async fn read(view: &dyn View, fingerprint: &str) -> Result<Option<Record>> {
     Ok(Error::unless_damaged(RECORDS.get(view, fingerprint).await)?.flatten())
 }
 
+/// Writes the record of a node, with a version above the stored one and above `newest`.
+async fn write(
+    facts: &Facts,
+    view: &dyn View,
+    node: NodeIdentity,
+    ticket_hash: Option<String>,
+    newest: i64,
+) -> Result<()> {
+    let stored = read(view, &node.fingerprint).await?.map_or(0, |record| record.version);
+    // The time keeps the order after a deletion, even if this node has seen no earlier version.
+    let version = facts.clock.now().as_millisecond().max(stored.max(newest).saturating_add(1));
+    RECORDS.put(view, &node.fingerprint, &Record { node_id: node.id, ticket_hash, version })
+}
+
 /// Returns the hash of a node's ticket, or an empty text if it has none. Fails for a revoked node.
-pub(super) async fn stored_hash(view: &dyn View, node: &NodeIdentity) -> Result<String, Failure> {
+pub(super) async fn stored_hash(
+    view: &dyn View,
+    node: &NodeIdentity,
+    seen: &Versions,
+) -> Result<String, Failure> {
     match read(view, &node.fingerprint).await? {
+        Some(record) if record.is_replayed(&node.fingerprint, seen) => Ok(String::new()),
         Some(Record { ticket_hash: None, .. }) => Err(Reason::Revoked.into()),
-        Some(Record { node_id, ticket_hash: Some(hash) }) if node_id == node.id => Ok(hash),
+        Some(Record { node_id, ticket_hash: Some(hash), .. }) if node_id == node.id => Ok(hash),
         Some(_) | None => Ok(String::new()),
     }
 }
@@ -51,13 +79,14 @@ pub(super) async fn look_up(
     facts: &Facts,
     view: &dyn View,
     fingerprint: &str,
+    seen: &Versions,
 ) -> Result<(NodeIdentity, String), Failure> {
     let witnesses = facts.clustered()?.witnesses();
     let mut nodes = members(facts).await?.into_iter().map(|member| member.node);
     let member = nodes.find(|it| it.fingerprint == fingerprint && !witnesses.contains(&it.id));
     let member = member.ok_or(Reason::NotMember)?;
 
-    let hash = stored_hash(view, &member).await?;
+    let hash = stored_hash(view, &member, seen).await?;
     Ok((member, hash))
 }
 
@@ -69,12 +98,13 @@ pub(super) async fn replace(
     fingerprint: &str,
     former: &str,
     hash: String,
+    seen: &Versions,
 ) -> Result<(), Failure> {
     let _no_removal = Admissions::of(active).running.read().await;
     let transaction = active.begin();
     let view = TransactionView(&transaction);
 
-    let (member, stored) = look_up(facts, &view, fingerprint).await?;
+    let (member, stored) = look_up(facts, &view, fingerprint, seen).await?;
     if stored != former {
         return Err(Reason::Failed.with("another registration has come first"));
     }
@@ -84,7 +114,7 @@ pub(super) async fn replace(
         standby.unseal_from_peers = true;
     }
 
-    RECORDS.put(&view, fingerprint, &Record { node_id: member.id, ticket_hash: Some(hash) })?;
+    write(facts, &view, member, Some(hash), seen.newest(fingerprint)).await?;
     Ok(active.commit(transaction).await?)
 }
 
@@ -103,11 +133,7 @@ pub(crate) async fn revoke(
     for member in members(facts).await? {
         let node = member.node;
         if node.id == id && fingerprint.is_none_or(|it| it == node.fingerprint) {
-            RECORDS.put(
-                view,
-                &node.fingerprint,
-                &Record { node_id: node.id, ticket_hash: None },
-            )?;
+            write(facts, view, node, None, 0).await?;
         }
     }
     Ok(())
@@ -117,6 +143,35 @@ pub(crate) async fn revoke(
 /// the removal may fail.
 pub(crate) async fn forget(active: &Active, id: &str) -> Result<()> {
     delete_if(active, |_, record| record.node_id == id && record.ticket_hash.is_some()).await
+}
+
+/// Returns `seen` with the present state of the records.
+pub(super) async fn note_all(view: &dyn View, mut seen: Versions) -> Result<Versions> {
+    let present = RECORDS.page(view, "", 0).await?.keys;
+    for fingerprint in &present {
+        if let Some(record) = read(view, fingerprint).await? {
+            seen.note(fingerprint, record.version);
+        }
+    }
+
+    seen.note_deletions(&present);
+    Ok(seen)
+}
+
+/// Deletes the records that have come back. Their nodes then register again, if they are unsealed.
+pub(super) async fn delete_replayed(active: &Active, seen: &Versions) -> Result<()> {
+    delete_if(active, |fingerprint, record| {
+        let is_replayed = record.is_replayed(fingerprint, seen);
+        if is_replayed {
+            tracing::warn!(
+                node = record.node_id,
+                "deleting an old record of an unseal ticket that has come back; unless you have \
+                 recovered the cluster from old disks, find out who uses a copy of a member's disk"
+            );
+        }
+        is_replayed
+    })
+    .await
 }
 
 /// Deletes the obsolete records, for as long as this node is active. This needs no setting.

@@ -34,7 +34,7 @@ pub(super) fn hash(ticket: &Ticket) -> String {
 impl TicketFile {
     /// Reads the tickets. A missing file has none.
     pub(super) async fn read(&self) -> Result<Vec<Ticket>, Failure> {
-        self.access(|path| {
+        Self::access(self.0.clone(), |path| {
             let mut file = match File::open(path) {
                 Err(error) if error.kind() == ErrorKind::NotFound => return Ok(Vec::new()),
                 opened => opened?,
@@ -66,7 +66,7 @@ impl TicketFile {
 
     /// Replaces the content of the file durably.
     pub(super) async fn write(&self, tickets: Vec<Ticket>) -> Result<(), Failure> {
-        self.access(move |path| {
+        Self::access(self.0.clone(), move |path| {
             let mut draft = Draft::at(&path.with_extension("new"), 0o600)?;
             for ticket in &tickets {
                 draft = draft.with_content(ticket.expose())?;
@@ -76,14 +76,14 @@ impl TicketFile {
         .await
     }
 
-    /// Runs blocking work on the file, and adds the path to its error.
-    async fn access<T: Send + 'static>(
-        &self,
+    /// Runs blocking work on a file, and adds the path to its error.
+    pub(super) async fn access<T: Send + 'static>(
+        path: PathBuf,
         work: impl FnOnce(&Path) -> io::Result<T> + Send + 'static,
     ) -> Result<T, Failure> {
-        let path = self.0.clone();
+        let name = path.display().to_string();
         let done = spawn_blocking(move || work(&path)).await;
         let done = done.unwrap_or_else(|error| Err(io::Error::other(error)));
-        done.map_err(|error| Reason::TicketFile.with(format!("{}: {error}", self.0.display())))
+        done.map_err(|error| Reason::TicketFile.with(format!("{name}: {error}")))
     }
 }
