@@ -141,7 +141,7 @@ impl Node {
 
         match self.leader_record(unsealed).await {
             Ok(Some(record)) => turn::refuse_beside_cluster(&self.facts, unsealed, &record).await,
-            Err(error) if is_storage_outage(&error) => Err(error),
+            Err(error) if storage_cause(&error).is_some_and(is_failed_read) => Err(error),
             // An activation replaces a damaged record.
             Ok(None) | Err(_) => Ok(()),
         }
@@ -158,7 +158,9 @@ impl ReplayGuard for Node {
         let store = self.facts.store.clone().behind(Some(Arc::clone(gate)));
         let barrier = match Barrier::open(store, root_key).await {
             Ok(barrier) => barrier,
-            Err(error @ barrier::Error::Storage(_)) => return Err(barrier_error(error)),
+            Err(barrier::Error::Storage(cause)) if is_failed_read(&cause) => {
+                return Err(barrier_error(barrier::Error::Storage(cause)));
+            }
             // The journal may repair the keyring. Otherwise the caller's attempt reports this error.
             Err(_) => return Ok(()),
         };
@@ -177,6 +179,11 @@ fn is_same_activation(one: &Record, other: &Record) -> bool {
 
 fn is_storage_outage(error: &Error) -> bool {
     storage_cause(error).is_some_and(|cause| cause.retryable)
+}
+
+/// Reports whether an error leaves the content of an entry unknown. A corrupt entry has none.
+fn is_failed_read(cause: &plugin_api::Error) -> bool {
+    cause.kind != plugin_api::ErrorKind::Corrupt
 }
 
 fn storage_cause(error: &Error) -> Option<&plugin_api::Error> {

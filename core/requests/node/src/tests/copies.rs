@@ -5,9 +5,10 @@ use std::{collections::BTreeMap, sync::Arc, time::Duration};
 use activation::{background::presence::HEARTBEAT_KEY, storage_calls::op};
 use async_trait::async_trait;
 use bytes::Bytes;
+use logical::Clock;
 use parking_lot::Mutex;
 use plugin_api::{
-    Capabilities, Check, Entry, Op, Page, Placement, Properties, Storage, Version, Write,
+    Capabilities, Check, Entry, ErrorKind, Op, Page, Placement, Properties, Storage, Version, Write,
 };
 use seal::Protection;
 use storage::{EntryScan, InmemLock, WriteGate};
@@ -180,7 +181,7 @@ async fn a_standby_names_a_stranger_with_its_lock_and_takes_over_when_it_leaves(
 
 /// A storage that hides its batches and checks, so that a cluster on it needs a write gate. The next
 /// read of the given key fails.
-struct WithoutChecks(Arc<FlakyStorage>, Mutex<Option<&'static str>>);
+struct WithoutChecks(Arc<FlakyStorage>, Mutex<Option<(&'static str, ErrorKind)>>);
 
 #[async_trait]
 impl Storage for WithoutChecks {
@@ -189,11 +190,9 @@ impl Storage for WithoutChecks {
     }
 
     async fn get(&self, op: Op, key: &str) -> plugin_api::Result<Option<Entry>> {
-        if self.1.lock().take_if(|failing| *failing == key).is_some() {
-            return Err(plugin_api::Error::new(
-                plugin_api::ErrorKind::Unavailable,
-                "no connection",
-            ));
+        let failure = self.1.lock().take_if(|(failing, _)| *failing == key);
+        if let Some((_, kind)) = failure {
+            return Err(plugin_api::Error::new(kind, "the read fails"));
         }
         self.0.get(op, key).await
     }
@@ -232,6 +231,8 @@ async fn start_without_lock(
     let mut components = Server::components(storage.clone(), Protection::shamir());
     components.gate = WriteGate::new(&storage, Properties::new(Placement::Shared));
     components.caller = Some(network);
+    // By this clock, each heartbeat of the cluster is overdue.
+    components.clock = Clock::manual(jiff::Timestamp::now() + Duration::from_mins(1));
     components.settings.storage_placement = Placement::Shared;
     let single = original.server.with_node(Node::start(components).await.unwrap());
 
@@ -258,11 +259,27 @@ async fn a_server_without_a_lock_leaves_the_unfinished_work_of_a_cluster_alone()
     assert_work_is_unfinished(&storage).await;
 
     for key in ["core/keyring", activation::LEADER, HEARTBEAT_KEY] {
-        *storage.1.lock() = Some(key);
-        single.unseal().await.unwrap_err();
-        assert_eq!(*storage.1.lock(), None);
-        assert_work_is_unfinished(&storage).await;
+        for kind in [ErrorKind::Unavailable, ErrorKind::Internal] {
+            *storage.1.lock() = Some((key, kind));
+            single.unseal().await.unwrap_err();
+            assert_eq!(*storage.1.lock(), None);
+            assert_work_is_unfinished(&storage).await;
+        }
     }
+}
+
+#[tokio::test]
+async fn a_corrupt_heartbeat_of_a_former_cluster_does_not_stop_a_server_without_a_lock() {
+    let original = Original::start().await;
+    original.server.node.seal().await.unwrap();
+    let (single, storage) = start_without_lock(&original, Arc::default()).await;
+    for key in UNFINISHED {
+        storage.delete(op(), key).await.unwrap();
+    }
+
+    *storage.1.lock() = Some((HEARTBEAT_KEY, ErrorKind::Corrupt));
+    single.unseal().await.unwrap();
+    assert_eq!(*storage.1.lock(), None);
 }
 
 #[tokio::test]

@@ -14,7 +14,7 @@ use activation::{
 };
 use ha::LockMatch;
 use logical::{Error, Result};
-use plugin_api::Bytes;
+use plugin_api::{Bytes, ErrorKind};
 use tokio::time::{Instant, sleep, timeout};
 
 use super::{
@@ -197,7 +197,11 @@ pub async fn refuse_beside_cluster(
     record: &Record,
 ) -> Result<()> {
     // A single server leaves the record of a former cluster in place, but replaces the heartbeat.
-    let entry = facts.storage.get(op(), HEARTBEAT_KEY).await.map_err(storage_error)?;
+    let entry = match facts.storage.get(op(), HEARTBEAT_KEY).await {
+        // Only an active node repairs the entry, so it must not prevent the unseal.
+        Err(error) if error.kind == ErrorKind::Corrupt => None,
+        read => read.map_err(storage_error)?,
+    };
     let Some(entry) = entry else { return Ok(()) };
 
     let is_active = match Heartbeat::parse(&entry.value) {
@@ -207,7 +211,7 @@ pub async fn refuse_beside_cluster(
                 Ok(Proof::SameStorage) => true,
                 Ok(Proof::OtherStorage) => false,
                 Ok(Proof::Failed(_)) | Err(_) => {
-                    watch_heartbeat(facts, Suspicion::None).await == Presence::Active
+                    watch_heartbeat(facts, Suspicion::OtherLock).await == Presence::Active
                 }
             }
         }
