@@ -17,6 +17,11 @@ fn direct(kms: &Arc<Kms>) -> ConfiguredSeal {
     ConfiguredSeal::auto(AutoSeal::new("kms", kms.clone(), WrapMode::Direct))
 }
 
+/// Returns a seal with which anybody can encrypt.
+fn anonymous(service: &Arc<Kms>) -> ConfiguredSeal {
+    ConfiguredSeal::auto(AutoSeal::new("kms", service.clone(), WrapMode::Anonymous))
+}
+
 async fn auto_store(kms: &Arc<Kms>) -> (OpenStore, Vec<Secret<Vec<u8>>>) {
     let protection = Protection::new(vec![direct(kms)]);
     let (opened, made) = OpenStore::initialize(Kind::Checked, protection, &recovery(1, 1)).await;
@@ -52,6 +57,42 @@ async fn forged_recovery_keys_authorize_nothing() {
     victim.barrier.delete("core/recovery-key").await.unwrap();
     victim.settle(None).await.unwrap();
     assert_eq!(victim.verify(&forged).await, Err(Error::NoRecoveryKey));
+}
+
+#[tokio::test]
+async fn recovery_keys_that_an_anonymous_seal_unwraps_authorize_nothing() {
+    let service = Kms::new();
+    let store = async || {
+        let protection = Protection::new(vec![anonymous(&service)]);
+        OpenStore::initialize(Kind::Checked, protection, &recovery(1, 1)).await
+    };
+    let ((victim, made), (attacker, forged)) = (store().await, store().await);
+    victim.verify(&made.recovery_keys).await.unwrap();
+    victim.settle(None).await.unwrap();
+
+    for key in ["core/recovery-config", "core/recovery-key"] {
+        copy_entry(key, &attacker, &victim);
+    }
+    assert_eq!(victim.verify(&forged.recovery_keys).await, Err(Error::RecoveryMismatch));
+
+    // Neither a missing verifier nor the renewal of the records makes the forged key count.
+    victim.barrier.delete("core/recovery-verifier").await.unwrap();
+    service.rotate();
+    victim.settle(None).await.unwrap();
+    assert_eq!(victim.verify(&forged.recovery_keys).await, Err(Error::RecoveryMismatch));
+}
+
+#[tokio::test]
+async fn a_seal_that_becomes_anonymous_keeps_its_recovery_key() {
+    let service = Kms::new();
+    let (opened, keys) = auto_store(&service).await;
+    opened.protection.configure(vec![anonymous(&service)]);
+    service.rotate();
+    opened.settle(None).await.unwrap();
+
+    // Without the verifier, only a recovery key under the new data key is accepted.
+    opened.barrier.delete("core/recovery-verifier").await.unwrap();
+    opened.verify(&keys).await.unwrap();
 }
 
 #[tokio::test]

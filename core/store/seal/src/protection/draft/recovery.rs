@@ -87,8 +87,8 @@ impl Draft<'_> {
         }
     }
 
-    /// Returns the combined recovery key. Returns `None` if nobody can decrypt it any more. Fails
-    /// if the provider has a temporary error.
+    /// Returns the combined recovery key. Returns `None` if nobody can decrypt it any more, or if
+    /// anybody may have stored it. Fails if the provider has a temporary error.
     pub(super) async fn recovery_key(
         &self,
         provider: Option<&AutoSeal>,
@@ -104,6 +104,11 @@ impl Draft<'_> {
 
         let Some(provider) = provider else { return Ok(None) };
         match provider.unwrap_blob(&blob).await {
+            // Anybody can encrypt a key for an anonymous seal, so the barrier must confirm it.
+            Ok(key) if provider.is_anonymous() => {
+                let config = recovery.config.clone().with_verifier(&key.value);
+                Ok(self.is_confirmed(&config).then_some(key.value))
+            }
             Ok(key) => Ok(Some(key.value)),
             Err(Error::Seal(error)) if !error.retryable => Ok(None),
             Err(error) => Err(error),
