@@ -107,7 +107,7 @@ faults! {
         => "repeat the lost changes, then run \"strongroom write -force \
             sys/storage/rollback/acknowledge\"";
     SEAL = Problem "seal"
-        ("the seal does not work, so it cannot unseal this node again, and the log names the cause")
+        ("the seal does not work, so a restarted node may stay sealed, and the log names the cause")
         => "do not restart any node; repair the access to the key, or, if the key is lost or \
             replaced, run \"strongroom operator seals rewrap\"";
     RESTART = Problem "restart" => "correct this before you restart it";

@@ -163,7 +163,7 @@ impl Health {
             Some(cause) => {
                 let rescue = state.last_proof.map(|_| format!("; {RESCUE}")).unwrap_or_default();
                 tracing::warn!(
-                    "the seal \"{name}\" does not work, so no server can unseal itself with it: \
+                    "the seal \"{name}\" does not work, so a restarted server may stay sealed: \
                      {cause}{rescue}"
                 );
             }
