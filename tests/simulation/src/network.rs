@@ -37,6 +37,8 @@ pub struct Network(Arc<Mutex<State>>);
 struct State {
     random: Random,
     listeners: BTreeMap<Machine, Listener>,
+    /// The listeners for [`Protocol::Unseal`], which share the key of those in `listeners`.
+    unseal_services: BTreeMap<Machine, (Arc<dyn PeerService>, Handle)>,
     /// The directions in which packets are lost, each with the start of the partition.
     cut: BTreeMap<(Machine, Machine), Duration>,
     /// The delay of each machine's own cable, for one direction.
@@ -49,6 +51,13 @@ struct Listener {
     fingerprint: Fingerprint,
     service: Arc<dyn PeerService>,
     runtime: Handle,
+}
+
+/// The protocol that a connection to the cluster port asks for.
+#[derive(Clone, Copy, PartialEq)]
+enum Protocol {
+    Storage,
+    Unseal,
 }
 
 /// One direction of a connection.
@@ -78,6 +87,7 @@ impl Network {
         Self(Arc::new(Mutex::new(State {
             random,
             listeners: BTreeMap::new(),
+            unseal_services: BTreeMap::new(),
             cut: BTreeMap::new(),
             delays: BTreeMap::new(),
             pipes: Vec::new(),
@@ -86,7 +96,24 @@ impl Network {
 
     /// Returns the cluster port for a new process.
     pub fn transport(&self, machine: Machine) -> Arc<dyn Transport> {
-        Arc::new(Port { network: self.clone(), machine, address: machine.to_string() })
+        Arc::new(self.port(machine))
+    }
+
+    /// Lets the calling process accept the connections with which nodes unseal each other.
+    pub fn listen_for_unseal(&self, machine: Machine, service: Arc<dyn PeerService>) {
+        self.0.lock().unseal_services.insert(machine, (service, Handle::current()));
+    }
+
+    /// Connects a machine to the service that another one has passed to
+    /// [`listen_for_unseal`](Self::listen_for_unseal).
+    pub async fn dial_for_unseal(
+        &self,
+        machine: Machine,
+        op: Op,
+        address: &str,
+        peer: &Fingerprint,
+    ) -> Result<Connection> {
+        self.port(machine).dial(op, address, peer, Protocol::Unseal).await
     }
 
     /// Sets the time that the packets from and to a machine need on its own cable.
@@ -123,6 +150,7 @@ impl Network {
     pub fn close(&self, machine: Machine) {
         let mut state = self.0.lock();
         state.listeners.remove(&machine);
+        state.unseal_services.remove(&machine);
         for pipe in state.pipes(|pipe| pipe.from == machine).collect::<Vec<_>>() {
             state.send(&pipe, None);
         }
@@ -134,6 +162,10 @@ impl Network {
         let delay = self.0.lock().delay(from, to);
         sleep(delay).await;
         !self.0.lock().cut.contains_key(&(from, to))
+    }
+
+    fn port(&self, machine: Machine) -> Port {
+        Port { network: self.clone(), machine, address: machine.to_string() }
     }
 
     /// Returns the receiving and the sending end of a new pipe.
@@ -255,19 +287,43 @@ impl Transport for Port {
     }
 
     async fn connect(&self, op: Op, address: &str, peer: &Fingerprint) -> Result<Connection> {
-        let other = Machine(address.trim_start_matches("node").parse().unwrap());
-        let late = || Error::new(ErrorKind::Timeout, "the node does not respond");
-        timeout(op.remaining(), self.shake_hands(other, peer)).await.map_err(|_| late())?
+        self.dial(op, address, peer, Protocol::Storage).await
     }
 }
 
 impl Port {
-    async fn shake_hands(&self, other: Machine, peer: &Fingerprint) -> Result<Connection> {
+    async fn dial(
+        &self,
+        op: Op,
+        address: &str,
+        peer: &Fingerprint,
+        protocol: Protocol,
+    ) -> Result<Connection> {
+        let other = Machine(address.trim_start_matches("node").parse().unwrap());
+        let late = || Error::new(ErrorKind::Timeout, "the node does not respond");
+        timeout(op.remaining(), self.shake_hands(other, peer, protocol))
+            .await
+            .map_err(|_| late())?
+    }
+
+    async fn shake_hands(
+        &self,
+        other: Machine,
+        peer: &Fingerprint,
+        protocol: Protocol,
+    ) -> Result<Connection> {
         self.round_trip(other).await;
         let refused = || Error::new(ErrorKind::Unavailable, "the connection is refused");
-        let listener = self.network.0.lock().listeners.get(&other).cloned().ok_or_else(refused)?;
+        let mut listener =
+            self.network.0.lock().listeners.get(&other).cloned().ok_or_else(refused)?;
         if listener.fingerprint != *peer {
             return Err(Error::new(ErrorKind::PermissionDenied, "the node has another key"));
+        }
+
+        if protocol == Protocol::Unseal {
+            let unsupported = || Error::new(ErrorKind::Unsupported, "the node lacks the protocol");
+            let found = self.network.0.lock().unseal_services.get(&other).cloned();
+            (listener.service, listener.runtime) = found.ok_or_else(unsupported)?;
         }
 
         let own = self.network.0.lock().listeners[&self.machine].fingerprint.clone();

@@ -7,9 +7,10 @@ use bytes::Bytes;
 use logical::{Code, Error, Operation, Response, Result};
 use node::{
     ActiveLink, ActiveNode, ClusterContact, ClusterSecret, HealthState, NoAnswer, Node, NodeCaller,
+    UnsealChannel,
 };
 use parking_lot::Mutex;
-use plugin_api::async_trait;
+use plugin_api::{Connection, Fingerprint, Op, PeerService, async_trait};
 use serde_json::Value;
 use simulation::Machine;
 use tokio::{
@@ -208,6 +209,22 @@ impl NodeCaller for Contact {
 
         let answer = self.exchange(other, async move |it| it.answer(&question).await);
         answer.await.map_err(|_| silent())
+    }
+}
+
+#[async_trait]
+impl UnsealChannel for Contact {
+    fn listen(&self, service: Arc<dyn PeerService>) {
+        self.servers.services().network.listen_for_unseal(self.machine, service);
+    }
+
+    async fn dial(
+        &self,
+        op: Op,
+        address: &str,
+        peer: &Fingerprint,
+    ) -> plugin_api::Result<Connection> {
+        self.servers.services().network.dial_for_unseal(self.machine, op, address, peer).await
     }
 }
 

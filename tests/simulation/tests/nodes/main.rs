@@ -1,6 +1,7 @@
 //! Runs clusters of whole nodes in the deterministic simulation: the real crates `node`, `ha`,
 //! `barrier` and `seal`, on Raft or on a simulated shared backend. `gate.rs` tries the write gate alone,
-//! and `mistakes.rs` nodes with a wrong configuration. `boundary.rs` turns providers into plugins.
+//! and `mistakes.rs` nodes with a wrong configuration. `peers.rs` has nodes that unseal each other.
+//! `boundary.rs` turns providers into plugins.
 #![expect(clippy::unwrap_used, clippy::panic, clippy::indexing_slicing, reason = "this is a test")]
 
 mod boundary;
@@ -9,10 +10,12 @@ mod contact;
 mod gate;
 mod latency;
 mod mistakes;
+mod peers;
 mod renewals;
 mod schedule;
 mod servers;
 mod services;
+mod settings;
 mod unfenced;
 
 use simulation::{Run, Simulation};
@@ -28,6 +31,9 @@ const NEW_GATE_SCHEDULES: u64 = 2000;
 /// The same for wrong nodes.
 const FIXED_MISTAKE_SCHEDULES: u64 = 8;
 const NEW_MISTAKE_SCHEDULES: u64 = 200;
+/// The same for nodes that unseal each other. These seeds have three nodes, and so all kinds of steps.
+const FIXED_PEER_SEEDS: std::ops::Range<u64> = 3..5;
+const NEW_PEER_SCHEDULES: u64 = 100;
 
 fn check(backend: &str, seeds: std::ops::Range<u64>) {
     let Some(simulation) = Simulation::of_this_test(schedule::run) else { return };
@@ -85,6 +91,29 @@ fn new_schedules_with_mistakes() {
     let Some(simulation) = Simulation::of_this_test(mistakes::run) else { return };
     let first = Simulation::new_seed();
     simulation.check(first..first + NEW_MISTAKE_SCHEDULES, "mistakes");
+}
+
+fn check_peers(seeds: impl FnOnce() -> std::ops::Range<u64>) {
+    let Some(simulation) = Simulation::of_this_test(peers::run) else { return };
+
+    let runs = simulation.check(seeds(), "peers");
+    for name in peers::TIMES {
+        Run::print_distribution(&runs, name);
+    }
+}
+
+#[test]
+fn fixed_schedules_of_peers() {
+    check_peers(|| FIXED_PEER_SEEDS);
+}
+
+#[test]
+#[ignore = "slow: tests/run full runs it"]
+fn new_schedules_of_peers() {
+    check_peers(|| {
+        let first = Simulation::new_seed();
+        first..first + NEW_PEER_SCHEDULES
+    });
 }
 
 #[test]

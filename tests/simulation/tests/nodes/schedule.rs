@@ -188,7 +188,12 @@ fn disturb_backend(faults: &mut Faults, servers: &Servers, services: &Services, 
     }
 }
 
-async fn administer(servers: Servers, server: Arc<Server>, path: &'static str, body: Value) {
+pub(crate) async fn administer(
+    servers: Servers,
+    server: Arc<Server>,
+    path: &'static str,
+    body: Value,
+) {
     note(format_args!("{} gets {path} {body}", server.process.machine()));
     let result = servers.write(&server, path, body).await;
     note(format_args!("{path}: {:?}", result.map(drop).map_err(|error| error.public)));

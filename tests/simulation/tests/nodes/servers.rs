@@ -8,11 +8,10 @@ use std::{
     time::Duration,
 };
 
-use bytes::Bytes;
-use logical::{Clock, Code, Error, Namespace, Operation, Peer, Raw, Request, Response, Result};
+use logical::{Clock, Code, Error, Namespace, Operation, Peer, Request, Response, Result};
 use node::{
-    HealthState, InitRequest, InitResult, JoinSettings, JoinTarget, Lock, Node, NodeAddresses,
-    NodeComponents, NodeSettings, Severity, SystemTtls,
+    HealthState, InitRequest, InitResult, JoinTarget, Lock, Node, NodeComponents, Severity,
+    UnsealRequest,
 };
 use parking_lot::Mutex;
 use plugin_api::{Candidate, Opened, Placement, Provider as _, Secret, Settings, Storage};
@@ -21,13 +20,14 @@ use serde_json::{Value, json};
 use simulation::{Machine, Process, faults, note, now, until};
 use storage::{StackOptions, WriteGate};
 use storage_raft::RaftProvider;
-use tokio::sync::SetOnce;
+use tokio::{sync::SetOnce, time::sleep};
 
 use crate::{
     boundary::Form,
     contact::Contact,
     renewals::{RAFT_PAUSE_MAX, SHARED_PAUSE_MAX, Watched},
     services::{Bug, Remote, Services},
+    settings::settings,
     unfenced::{Ability, Unfenced},
 };
 
@@ -35,6 +35,16 @@ use crate::{
 const CATCH_UP_MAX: Duration = Duration::from_millis(100);
 /// Time in which a healthy cluster forms.
 const FORMING_MAX: Duration = Duration::from_secs(30);
+/// The machine of a clone. No cluster has that many nodes.
+pub(crate) const CLONE: Machine = Machine(6);
+
+/// What unseals a node after its start.
+#[derive(Clone, Copy, PartialEq)]
+pub(crate) enum Unsealer {
+    Kms,
+    /// The nodes have a Shamir seal, and `unseal_from_peers`.
+    Peers,
+}
 
 /// Where the nodes keep their data.
 #[derive(Debug)]
@@ -84,6 +94,7 @@ struct Shared {
     services: Arc<Services>,
     backend: Backend,
     form: Form,
+    unsealer: Unsealer,
     running: Mutex<BTreeMap<Machine, Arc<Server>>>,
     stanzas: Mutex<BTreeMap<Machine, Stanzas>>,
     keys: OnceLock<InitResult>,
@@ -124,12 +135,24 @@ impl Servers {
         form: Form,
         machines: &[Machine],
     ) -> Self {
+        Self::form_with(services, backend, form, machines, Unsealer::Kms).await
+    }
+
+    /// Works like [`form`](Self::form), and enters the unseal key if the nodes have one.
+    pub(crate) async fn form_with(
+        services: &Arc<Services>,
+        backend: Backend,
+        form: Form,
+        machines: &[Machine],
+        unsealer: Unsealer,
+    ) -> Self {
         form.note();
         let is_raft = backend.has_raft();
         let servers = Self(Arc::new(Shared {
             services: services.clone(),
             backend,
             form,
+            unsealer,
             running: Mutex::default(),
             stanzas: Mutex::default(),
             keys: OnceLock::new(),
@@ -143,13 +166,14 @@ impl Servers {
 
         let first = servers.get(machines[0]).unwrap();
         let node = first.node.wait().await.clone();
-        let request = InitRequest {
-            recovery_shares: Some(1),
-            recovery_threshold: Some(1),
-            ..Default::default()
+        let (one, empty) = (Some(1), InitRequest::default());
+        let request = match unsealer {
+            Unsealer::Kms => InitRequest { recovery_shares: one, recovery_threshold: one, ..empty },
+            Unsealer::Peers => InitRequest { secret_shares: one, secret_threshold: one, ..empty },
         };
         let keys = first.process.run(async move { node.initialize(request).await });
         servers.0.keys.set(keys.await.unwrap().unwrap()).ok();
+        servers.enter_first_key(&machines[..1]).await;
         until("the first node is active", FORMING_MAX, || servers.active().is_some()).await;
 
         let mount = json!({"type": "kv", "options": {"version": "2"}});
@@ -160,9 +184,23 @@ impl Servers {
         }
 
         machines.iter().for_each(|it| faults::Servers::start(&servers, *it));
+        servers.enter_first_key(machines).await;
         let is_ready = |node: &Node| !node.seal_status().sealed && node.is_voter() != Some(false);
         until("all nodes are ready", FORMING_MAX, || servers.all_are(is_ready)).await;
         servers
+    }
+
+    async fn enter_first_key(&self, machines: &[Machine]) {
+        let Some(key) = self.first_unseal_key() else { return };
+        for machine in machines {
+            self.get(*machine).unwrap().unseal(&key).await;
+        }
+    }
+
+    /// Returns the unseal key of the initialization in hexadecimal, or `None` with auto-unseal.
+    pub(crate) fn first_unseal_key(&self) -> Option<String> {
+        let key = self.0.keys.get()?.unseal_keys.first()?.expose();
+        Some(key.iter().map(|byte| format!("{byte:02x}")).collect::<Vec<_>>().concat())
     }
 
     pub(crate) fn services(&self) -> &Arc<Services> {
@@ -266,6 +304,12 @@ impl Servers {
         };
         server.node.set(node.clone()).ok();
 
+        if let (Unsealer::Peers, Backend::Raft { folder }) = (self.0.unsealer, &self.0.backend) {
+            let file = folder.join(format!("{}/raft/unseal-ticket", server.process.machine()));
+            let (node, contact) = (node.clone(), server.contact.clone());
+            tokio::spawn(async move { node.unseal_from_peers(contact, file).await });
+        }
+
         tokio::join!(
             node.auto_unseal(),
             node.monitor_cluster(),
@@ -279,6 +323,7 @@ impl Servers {
         let stanzas = &server.stanzas;
         let remote = Arc::new(Remote { services: stanzas.storage.clone(), machine });
         let mut settings = settings(machine);
+        settings.unseal_from_peers = self.0.unsealer == Unsealer::Peers;
         let mut layers = StackOptions::default();
 
         if stanzas.has_retry_join {
@@ -353,7 +398,12 @@ impl Servers {
             lock_storage,
             gate,
             caller: Some(server.contact.clone()),
-            protection: Protection::auto(AutoSeal::new("static", remote, WrapMode::Direct)),
+            protection: match self.0.unsealer {
+                Unsealer::Kms => {
+                    Protection::auto(AutoSeal::new("static", remote, WrapMode::Direct))
+                }
+                Unsealer::Peers => Protection::shamir(),
+            },
             settings,
             clock: Clock::System,
         }
@@ -361,11 +411,13 @@ impl Servers {
 
     async fn open_raft(&self, machine: Machine, folder: &Path) -> Opened {
         let path = folder.join(machine.to_string()).display().to_string();
-        let given = [("path".to_owned(), path), ("node_id".to_owned(), machine.to_string())];
+        let mut given = vec![("path".to_owned(), path)];
+        given.extend((machine != CLONE).then(|| ("node_id".to_owned(), machine.to_string())));
         let transport = self.0.services.network.transport(machine);
 
         let provider = self.0.form.of(RaftProvider);
-        let opened = provider.open_clustered(Settings::new(given.into()), transport).await;
+        let opened =
+            provider.open_clustered(Settings::new(given.into_iter().collect()), transport).await;
         opened.unwrap_or_else(|error| panic!("Raft does not start: {error}"))
     }
 
@@ -375,44 +427,23 @@ impl Servers {
     }
 }
 
-fn settings(machine: Machine) -> NodeSettings {
-    let month = Duration::from_hours(32 * 24);
-    let name = machine.to_string();
-    NodeSettings {
-        cluster_name: None,
-        identity: NodeAddresses {
-            hostname: name.clone(),
-            version: env!("CARGO_PKG_VERSION").to_owned(),
-            api_addr: name.clone(),
-            cluster_addr: name,
-        },
-        commit: "",
-        waits: node::Waits::default(),
-        backend_types: catalog::backend_types,
-        programs: None,
-        ttls: SystemTtls { default: month, max: month },
-        lockout: Arc::default(),
-        disable_server_identity_in_namespaces: false,
-        ignored_request_parameters: Arc::default(),
-        storage_kind: "simulated".to_owned(),
-        storage_placement: Placement::Shared,
-        is_witness: false,
-        join: JoinSettings::default(),
-        audit_devices: Vec::new(),
-        audit_restrictions: node::DeviceRestrictions::default(),
-        rotation_guard: None,
-        sys: node::SysSettings::default(),
-        compared: Arc::default(),
-        sanitized_config: logical::Data::new(),
-        metrics: Arc::new(|_| Raw { status: 200, content_type: String::new(), body: Bytes::new() }),
-        usage_gauge_period: None,
-        maximum_gauge_cardinality: 500,
-        plugins: Arc::new(Vec::new),
-        log: None,
-    }
-}
-
 impl Server {
+    /// Enters the unseal key until the node is unsealed. It may first have to join or to catch up.
+    pub(crate) async fn unseal(&self, key: &str) {
+        note(format_args!("{} gets the unseal key", self.process.machine()));
+        let start = now();
+
+        while !self.is(|node| !node.seal_status().sealed) {
+            assert!(now() - start < FORMING_MAX, "the key does not unseal the node");
+
+            let node = self.node.wait().await.clone();
+            let key = node::decode_key(key).unwrap();
+            let request = UnsealRequest::Key { key, migrate: false, seal: None };
+            self.process.run(async move { node.unseal(request).await.is_ok() }).await;
+            sleep(Duration::from_millis(500)).await;
+        }
+    }
+
     pub(crate) fn is_active(&self) -> bool {
         self.is(|node| node.health_state() == HealthState::Active)
     }

@@ -16,11 +16,9 @@ use tokio::time::sleep;
 use super::{NOTICE_MAX, Operator, watch::Undisturbed};
 use crate::{
     boundary::Form,
-    servers::{Server, data},
+    servers::{CLONE, Server, data},
 };
 
-/// The machine of the clone. No cluster of this scenario has that many nodes.
-const CLONE: Machine = Machine(6);
 /// Time between two health checks of the clone's storage, as in the crate `server`.
 const HEALTH_PERIOD: Duration = Duration::from_secs(1);
 
