@@ -24,7 +24,7 @@ const WATCH: &str = "-watch -interval=1s -path=kv/app";
 
 /// A program that records its starts, signals and ends in the file `events`.
 const PROGRAM: &str = r#"
-for name in HUP INT USR1; do trap "echo $name >>events" $name; done
+for name in HUP INT QUIT USR1; do trap "echo $name >>events" $name; done
 trap 'echo "stopping $A" >>events; while [ -e slow ]; do sleep 0.1; done; echo "end $A" >>events; exit 7' TERM
 echo $$ >program; echo $PPID >parent; env >variables
 echo "start $A" >>events
@@ -250,6 +250,24 @@ async fn only_a_usable_change_restarts_the_program() {
     let expected = "start 1\nstopping 1\nend 1\nstart 2\nHUP\nstopping 2\nINT\nend 2\n";
     assert_eq!(world.file("events"), expected);
     assert_eq!(world.tokens().await, 0);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_change_does_not_restart_a_program_that_was_asked_to_end() {
+    let world = World::new(json!({})).await;
+    for name in ["INT", "QUIT"] {
+        world.set("1").await;
+        let mut run = world.start(&[], &format!("{LOGIN} {WATCH}"));
+        world.event("start 1");
+        signal(name, run.0.id());
+        world.event(name);
+
+        world.set("2").await;
+        world.logged("is not restarted");
+        signal("TERM", world.file("program"));
+        assert_eq!(ended(&mut run).code(), Some(7));
+        assert_eq!(world.file("events"), format!("start 1\n{name}\nstopping 1\nend 1\n"));
+    }
 }
 
 #[tokio::test(flavor = "multi_thread")]

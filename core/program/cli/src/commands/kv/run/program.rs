@@ -116,7 +116,11 @@ impl Supervisor<'_> {
         match event {
             Event::Signal { number: SIGCHLD, .. } => {}
             Event::Signal { number, is_from_kernel } => self.forward(number, is_from_kernel),
-            Event::Changed(new) if self.state == State::Ending || new == self.environment => {}
+            Event::Changed(new) if new == self.environment => {}
+            Event::Changed(_) if self.state == State::Ending => out::warning(
+                "strongroom run: The environment has changed. The program is not restarted, \
+                 because it has ended or a signal has asked it to end.",
+            ),
             Event::Changed(new) => match launcher::try_out(self.args, &new) {
                 Ok(()) => {
                     out::note(
@@ -135,10 +139,10 @@ impl Supervisor<'_> {
     }
 
     fn forward(&mut self, number: i32, is_from_kernel: bool) {
-        // A running program may survive Ctrl-C or a hangup, and then still needs its restarts.
+        // Nothing tells a slow shutdown from a program that carries on, and a restart would undo
+        // the user's request. A SIGHUP from another process asks for a reload.
         let is_hangup = number == SIGHUP && is_from_kernel;
-        let interrupts = matches!(number, SIGINT | SIGQUIT) || is_hangup;
-        if number == SIGTERM || (interrupts && self.state == State::Restarting) {
+        if matches!(number, SIGINT | SIGQUIT | SIGTERM) || is_hangup {
             self.state = State::Ending;
         }
 
