@@ -155,7 +155,9 @@ pub(super) fn prove_keys<'w>(
         })?;
         let sets = unseal::read(source).map_err(|it| answers.refuse(UNSEAL_KEYS_FILE, it))?;
         let found = sets.iter().find_map(|keys| prove(keys).transpose());
-        found.ok_or_else(|| answers.refuse(UNSEAL_KEYS_FILE, &wrong))??
+        // Correct keys also fail if the file has notes or other keys between them.
+        let form = "in the saved output of the first node, or one in each line and nothing else";
+        found.ok_or_else(|| answers.refuse(UNSEAL_KEYS_FILE, format!("{wrong}, {form}")))??
     };
 
     dialog.step("The keys open the snapshot.");

@@ -113,6 +113,8 @@ fn the_same_output_restores_a_server_after_each_loss_with_any_seal() {
         fs::write(new.home().join("wrong"), wrong).unwrap();
         new.leaves_nothing(&flags, "do not open the snapshot; give 3 of its emergency keys");
     }
+    fs::write(new.home().join("wrong"), emergency.join(", ")).unwrap();
+    new.leaves_nothing(&flags, "or one in each line and nothing else");
     let without_keys = ["-first", "-restore=backup.snap", "-token-file=kept", "-seal=static"];
     new.leaves_nothing(&without_keys, "needs the emergency keys");
     let other_key = static_seal("cd");
