@@ -130,7 +130,8 @@ impl Node {
         unsealed: &Unsealed,
         replaced_at: &mut Option<Timestamp>,
     ) -> Result<(), Failure> {
-        peers.watch_records(&unsealed.barrier).await?;
+        // A failure here must not keep the old ticket valid, so it is returned last.
+        let watched = peers.watch_records(&unsealed.barrier).await;
 
         let now = self.facts.clock.now();
         // The clock may have been set back.
@@ -140,7 +141,7 @@ impl Node {
             peers.replace_ticket(&unsealed.barrier).await?;
             *replaced_at = Some(now);
         }
-        Ok(())
+        watched
     }
 }
 

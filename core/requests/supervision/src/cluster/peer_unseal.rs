@@ -56,7 +56,7 @@ pub enum Reason {
     NoTicket,
     /// The node cannot read or write its ticket file, or the file of the versions.
     TicketFile,
-    /// The cluster has no leader, or its leader is not active.
+    /// The node knows no leader, or the leader is not active.
     NoActiveNode,
     /// The leader lacks the setting.
     NotOffered,
@@ -177,8 +177,9 @@ impl Reason {
             Self::NoTicket => because!("it has no unseal ticket yet" => "enter the unseal keys"),
             Self::TicketFile => because!("it cannot use the files of its unseal ticket"
                 => "correct what its log names"),
-            Self::NoActiveNode => because!("no node is active"
-                => "start a majority of the voters, and enter the unseal keys on one of them"),
+            Self::NoActiveNode => because!("no node is active, or it is cut off or was removed"
+                => "if no node is active, start a majority of the voters and unseal one of them, \
+                    and otherwise run \"strongroom operator connectivity\""),
             Self::NotOffered => because!("the leader does not offer unseal_from_peers"
                 => "set it on all nodes except witnesses, or enter the unseal keys"),
             Self::Unreachable => because!("it cannot connect to the leader"
