@@ -269,12 +269,14 @@ impl KeyEntry<'_> {
         &self,
         ask: &dyn Fn(&str) -> Result<Secret<String>, String>,
     ) -> Result<UnsealedKeys> {
+        // Beside an auto-unseal, a Shamir seal is an emergency seal.
+        let kind = if self.protection.is_auto() { "Emergency" } else { "Unseal" };
         let mut remark = "";
         let mut mistakes = 0;
         while mistakes < MISTAKES_MAX {
             let number = self.keys_entered() + 1;
             let threshold = self.config.threshold;
-            let question = format!("{remark}Unseal key {number} of {threshold} (will be hidden): ");
+            let question = format!("{remark}{kind} key {number} of {threshold} (will be hidden): ");
             let answer = ask(&question).map_err(|why| format!("{}; {why}", self.describe_need()));
             let answer = answer.map_err(Error::new)?;
             if answer.expose().is_empty() {
