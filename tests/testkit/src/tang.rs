@@ -57,10 +57,16 @@ impl Tang {
         self.keys.path()
     }
 
-    /// Returns what `tang-show-keys` prints, without the last line break. The server must run.
-    pub fn thumbprint(&self) -> String {
+    /// Returns the lines that `tang-show-keys` prints. The server must run.
+    pub fn thumbprints(&self) -> Vec<String> {
         let printed = run(isolated("tang-show-keys").arg(self.port.to_string()));
-        String::from_utf8(printed).unwrap().trim().to_owned()
+        String::from_utf8(printed).unwrap().split_whitespace().map(str::to_owned).collect()
+    }
+
+    /// Returns one thumbprint. There can be two, because `tangd` creates keys itself if a request
+    /// arrives during a rotation.
+    pub fn thumbprint(&self) -> String {
+        self.thumbprints().swap_remove(0)
     }
 
     /// Returns a `seal` stanza for this server, with further lines. The server must run.

@@ -75,8 +75,8 @@ async fn with_two_advertised_pairs_each_thumbprint_gives_the_same_key() {
     }
 
     let fetched = provider().thumbprints(&tang.url()).await.unwrap();
-    let printed = tang.thumbprint();
-    assert!(fetched.len() == 2 && printed.lines().all(|it| fetched.iter().any(|own| own == it)));
+    let printed = tang.thumbprints();
+    assert!(fetched.len() == 2 && printed.iter().all(|it| fetched.contains(it)));
 
     let first = wrap(&open(&tang.url(), &fetched[0]).await).await.unwrap();
     let second = wrap(&open(&tang.url(), &fetched[1]).await).await.unwrap();
