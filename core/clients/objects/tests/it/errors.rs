@@ -92,7 +92,7 @@ async fn retry_after_pauses_all_requests_for_at_most_two_seconds() {
     assert!(!refusal(written, RateLimited, "Retry-After").maybe_applied);
 
     // A pause that ends after this deadline would fail the call at once.
-    storage.delete(Op::within(Duration::from_secs(3)), "k").await.unwrap();
+    storage.put(Op::within(Duration::from_secs(3)), "k", Bytes::new()).await.unwrap();
     assert!(start.elapsed() >= Duration::from_secs(1));
 }
 
