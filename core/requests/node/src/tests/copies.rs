@@ -179,9 +179,9 @@ async fn a_standby_names_a_stranger_with_its_lock_and_takes_over_when_it_leaves(
     assert_eq!(standby.node.outages(), []);
 }
 
-/// A storage that hides its batches and checks, so that a cluster on it needs a write gate. The next
-/// read of the given key fails.
-struct WithoutChecks(Arc<FlakyStorage>, Mutex<Option<(&'static str, ErrorKind)>>);
+/// A storage that hides its batches and checks, so that a cluster on it needs a write gate. A read
+/// of the given key fails after the given number of reads.
+struct WithoutChecks(Arc<FlakyStorage>, Mutex<Option<(&'static str, usize, ErrorKind)>>);
 
 #[async_trait]
 impl Storage for WithoutChecks {
@@ -190,8 +190,10 @@ impl Storage for WithoutChecks {
     }
 
     async fn get(&self, op: Op, key: &str) -> plugin_api::Result<Option<Entry>> {
-        let failure = self.1.lock().take_if(|(failing, _)| *failing == key);
-        if let Some((_, kind)) = failure {
+        let failure = self.1.lock().take_if(|(failing, left, _)| {
+            *failing == key && std::mem::replace(left, left.saturating_sub(1)) == 0
+        });
+        if let Some((_, _, kind)) = failure {
             return Err(plugin_api::Error::new(kind, "the read fails"));
         }
         self.0.get(op, key).await
@@ -217,8 +219,8 @@ impl Storage for WithoutChecks {
     }
 }
 
-/// Entries that opening the barrier would delete: a journal record, and the last step of a key change.
-const UNFINISHED: [&str; 2] = ["core/journal/0", "core/keyring-next"];
+/// The last step of a change of the root key, which opening the barrier would delete.
+const UNFINISHED: &str = "core/keyring-next";
 
 /// Starts a server without a lock on the storage of a cluster that has unfinished work.
 async fn start_without_lock(
@@ -237,16 +239,12 @@ async fn start_without_lock(
     let single = original.server.with_node(Node::start(components).await.unwrap());
 
     let keyring = storage.get(op(), "core/keyring").await.unwrap().unwrap();
-    for key in UNFINISHED {
-        storage.put(op(), key, keyring.value.clone()).await.unwrap();
-    }
+    storage.put(op(), UNFINISHED, keyring.value).await.unwrap();
     (single, hiding)
 }
 
 async fn assert_work_is_unfinished(storage: &WithoutChecks) {
-    for key in UNFINISHED {
-        assert!(storage.get(op(), key).await.unwrap().is_some(), "{key}");
-    }
+    assert!(storage.get(op(), UNFINISHED).await.unwrap().is_some());
 }
 
 #[tokio::test]
@@ -260,10 +258,18 @@ async fn a_server_without_a_lock_leaves_the_unfinished_work_of_a_cluster_alone()
 
     for key in ["core/keyring", activation::LEADER, HEARTBEAT_KEY] {
         for kind in [ErrorKind::Unavailable, ErrorKind::Internal] {
-            *storage.1.lock() = Some((key, kind));
-            single.unseal().await.unwrap_err();
-            assert_eq!(*storage.1.lock(), None);
-            assert_work_is_unfinished(&storage).await;
+            // Each read of the key fails once.
+            for earlier_reads in 0..usize::MAX {
+                *storage.1.lock() = Some((key, earlier_reads, kind));
+                single.unseal().await.unwrap_err();
+                let has_failed = storage.1.lock().take().is_none();
+
+                assert_work_is_unfinished(&storage).await;
+                if !has_failed {
+                    assert!(earlier_reads > 0, "{key} is never read");
+                    break;
+                }
+            }
         }
     }
 }
@@ -273,11 +279,9 @@ async fn a_corrupt_heartbeat_of_a_former_cluster_does_not_stop_a_server_without_
     let original = Original::start().await;
     original.server.node.seal().await.unwrap();
     let (single, storage) = start_without_lock(&original, Arc::default()).await;
-    for key in UNFINISHED {
-        storage.delete(op(), key).await.unwrap();
-    }
+    storage.delete(op(), UNFINISHED).await.unwrap();
 
-    *storage.1.lock() = Some((HEARTBEAT_KEY, ErrorKind::Corrupt));
+    *storage.1.lock() = Some((HEARTBEAT_KEY, 0, ErrorKind::Corrupt));
     single.unseal().await.unwrap();
     assert_eq!(*storage.1.lock(), None);
 }
