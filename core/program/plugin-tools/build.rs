@@ -6,11 +6,12 @@ use std::{
 };
 
 /// Files and folders of the repository that a plugin in Rust needs to build and to run its tests.
-const SDK: [&str; 7] = [
+const SDK: [&str; 8] = [
     "LICENSE",
     "core/plugin-api/Cargo.toml",
     "core/plugin-api/include",
     "core/plugin-api/src",
+    "core/plugin-api/wit",
     "tests/conformance/Cargo.toml",
     "tests/conformance/src",
     "wit",

@@ -55,7 +55,9 @@ fn collect(folder: &Path, ending: &str, found: &mut Vec<File>) {
     entries.sort();
     for path in entries {
         let name = path.file_name().unwrap().to_string_lossy().into_owned();
-        if path.is_dir() && !GENERATED.contains(&name.as_str()) && !name.starts_with('.') {
+        // A link to a folder would repeat the folder's files.
+        let is_folder = path.is_dir() && !path.is_symlink();
+        if is_folder && !GENERATED.contains(&name.as_str()) && !name.starts_with('.') {
             collect(&path, ending, found);
         } else if name.ends_with(ending) {
             let text = fs::read_to_string(&path).unwrap();

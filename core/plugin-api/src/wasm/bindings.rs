@@ -13,7 +13,7 @@ pub mod host {
                 import strongroom:plugin/metrics@0.2.0;
             }
         ",
-        path: "../../wit",
+        path: "wit",
         world: "strongroom:guest-host/guest-host",
         generate_all,
     });
@@ -29,7 +29,7 @@ pub mod provider {
             package strongroom:guest-provider;
             world guest-provider { include strongroom:plugin/extras@0.2.0; }
         ",
-        path: "../../wit",
+        path: "wit",
         world: "strongroom:guest-provider/guest-provider",
         with: { "strongroom:plugin/types@0.2.0": crate::wasm::bindings::host::types },
         pub_export_macro: true,
@@ -49,7 +49,7 @@ pub mod storage {
             package strongroom:guest-storage;
             world guest-storage { export strongroom:plugin/storage@0.2.0; }
         ",
-        path: "../../wit",
+        path: "wit",
         world: "strongroom:guest-storage/guest-storage",
         with: { "strongroom:plugin/types@0.2.0": crate::wasm::bindings::host::types },
         pub_export_macro: true,
@@ -66,7 +66,7 @@ pub mod storage_changes {
             package strongroom:guest-storage-changes;
             world guest-storage-changes { export strongroom:plugin/storage-changes@0.2.0; }
         ",
-        path: "../../wit",
+        path: "wit",
         world: "strongroom:guest-storage-changes/guest-storage-changes",
         with: { "strongroom:plugin/types@0.2.0": crate::wasm::bindings::host::types },
         pub_export_macro: true,
@@ -83,7 +83,7 @@ pub mod ha_lock {
             package strongroom:guest-ha-lock;
             world guest-ha-lock { export strongroom:plugin/ha-lock@0.2.0; }
         ",
-        path: "../../wit",
+        path: "wit",
         world: "strongroom:guest-ha-lock/guest-ha-lock",
         with: { "strongroom:plugin/types@0.2.0": crate::wasm::bindings::host::types },
         pub_export_macro: true,
@@ -100,7 +100,7 @@ pub mod seal {
             package strongroom:guest-seal;
             world guest-seal { export strongroom:plugin/seal@0.2.0; }
         ",
-        path: "../../wit",
+        path: "wit",
         world: "strongroom:guest-seal/guest-seal",
         with: { "strongroom:plugin/types@0.2.0": crate::wasm::bindings::host::types },
         pub_export_macro: true,
