@@ -19,9 +19,6 @@ pub struct Capabilities {
     pub max_batch_bytes: usize,
     /// [`apply`](crate::Storage::apply) evaluates checks atomically with the writes.
     pub checks: bool,
-    /// [`changes`](crate::Storage::changes) reports writes of other nodes. The server does not use
-    /// this capability.
-    pub changes: bool,
     /// Maximum length of a storage key, in bytes.
     pub max_key_bytes: usize,
     /// Maximum length of a stored value, in bytes.
@@ -38,7 +35,6 @@ impl Capabilities {
             max_batch_ops: 1,
             max_batch_bytes: usize::MAX,
             checks: false,
-            changes: false,
             max_key_bytes: crate::key::KEY_BYTES_MAX,
             max_value_bytes: 1 << 20,
             clustered: false,

@@ -10,7 +10,7 @@
 /// | `wasm = ["plugin-api/wasm"]`, WASM target | a WASM component |
 /// | none | no exports; the provider can be linked into the server |
 ///
-/// `kinds` contains `storage`, `storage_changes`, `ha_lock` or `seal`. The manifest takes its
+/// `kinds` contains `storage`, `ha_lock` or `seal`. The manifest takes its
 /// version from the plugin's crate. The texts are literals without `"` and `\`.
 ///
 /// ```
@@ -148,9 +148,6 @@ macro_rules! manifest_text {
 macro_rules! manifest_kind {
     (storage) => {
         "storage"
-    };
-    (storage_changes) => {
-        "storage-changes"
     };
     (ha_lock) => {
         "ha-lock"

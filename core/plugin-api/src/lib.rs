@@ -65,6 +65,6 @@ pub use crate::{
     seal::{Blob, Seal, SealStatus},
     secret::Secret,
     settings::{EnvironmentLookup, Setting, SettingType, Settings},
-    storage::{Changes, Check, Entry, Page, Storage, Version, Write},
+    storage::{Check, Entry, Page, Storage, Version, Write},
     transport::{Connection, Fingerprint, MessageReceiver, MessageSender, PeerService, Transport},
 };

@@ -31,14 +31,6 @@ pub trait Seal: Send + Sync {
     /// authenticates `aad`, fails if it differs from the one passed to [`wrap`](Self::wrap).
     /// Fails if the ciphertext or the nonce was changed.
     async fn unwrap(&self, op: Op, blob: &Blob, aad: &[u8]) -> Result<Secret<Vec<u8>>>;
-
-    /// Returns random bytes from the provider, if it has a random number generator.
-    ///
-    /// The server does not call this method, so a provider can keep the default.
-    async fn random(&self, op: Op, length: usize) -> Result<Secret<Vec<u8>>> {
-        let _ = (op, length);
-        Err(crate::Error::unsupported("random"))
-    }
 }
 
 /// The status of a seal.

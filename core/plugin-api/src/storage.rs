@@ -13,7 +13,7 @@
 //! - A failed request to the service is an error, and never a missing key, the end of a listing or
 //!   a completed write.
 
-use std::{fmt, time::Duration};
+use std::fmt;
 
 use async_trait::async_trait;
 use bytes::Bytes;
@@ -48,15 +48,6 @@ pub trait Storage: Send + Sync {
     /// without atomic batches gets exactly one write. Otherwise, one call may contain the batches
     /// of several requests (group commit), and may check or write a key more than once.
     async fn apply(&self, op: Op, checks: &[Check], writes: &[Write]) -> Result<Vec<Version>>;
-
-    /// Returns the keys that other nodes have changed since `cursor`, or from now on if `cursor` is
-    /// `None`. Waits up to `wait` for a change. A cursor remains valid after a restart.
-    ///
-    /// The server does not call this method, so a provider can keep the default.
-    async fn changes(&self, op: Op, cursor: Option<&str>, wait: Duration) -> Result<Changes> {
-        let _ = (op, cursor, wait);
-        Err(Error::unsupported("changes"))
-    }
 
     /// Checks that the storage can be used. The check fails at most 30 seconds after the storage has
     /// lost its service, and succeeds again when the service is back.
@@ -221,16 +212,4 @@ impl Write {
             Self::Delete(key) => key.len(),
         }
     }
-}
-
-/// Storage keys that other nodes have changed.
-#[derive(Clone, Debug, Default, Eq, PartialEq)]
-pub struct Changes {
-    /// Cursor from which the next request for storage changes continues.
-    pub cursor: String,
-    /// Changed storage keys, in no particular order.
-    pub keys: Vec<String>,
-    /// Whether the list of changed storage keys may be incomplete. The caller must then discard its
-    /// whole cache.
-    pub overflow: bool,
 }

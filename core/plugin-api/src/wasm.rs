@@ -26,7 +26,7 @@ pub trait Component: 'static {
 }
 
 /// Exports a provider from a WASM component. `contracts` contains the interfaces that the provider
-/// implements: `storage`, `storage_changes`, `ha_lock`, `seal`.
+/// implements: `storage`, `ha_lock`, `seal`.
 ///
 /// `shareable` states whether several instances may be open on the same data at the same time. The
 /// default is `false`. Set it to `true` only if an instance keeps no data in memory between calls.
@@ -71,11 +71,6 @@ macro_rules! wasm_export_contract {
     (storage) => {
         $crate::wasm::bindings::storage::export_storage!(
             StrongroomComponent with_types_in $crate::wasm::bindings::storage
-        );
-    };
-    (storage_changes) => {
-        $crate::wasm::bindings::storage_changes::export_storage_changes!(
-            StrongroomComponent with_types_in $crate::wasm::bindings::storage_changes
         );
     };
     (ha_lock) => {

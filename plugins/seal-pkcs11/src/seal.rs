@@ -10,7 +10,6 @@ use tokio::time::timeout_at;
 use crate::{
     cipher::{decrypt, encrypt},
     config::Config,
-    error::convert,
     library::{SharedLibrary, blocking},
 };
 
@@ -87,14 +86,5 @@ impl Seal for Pkcs11Seal {
         let aad = aad.to_vec();
         let key = blob.key_id.clone();
         self.run(op, &key, move |session, config| decrypt(session, config, &blob, &aad)).await
-    }
-
-    async fn random(&self, op: Op, length: usize) -> Result<Secret<Vec<u8>>> {
-        self.run(op, &self.config.key.to_string(), move |session, _| {
-            let mut bytes = vec![0; length];
-            session.generate_random_slice(&mut bytes).map_err(convert)?;
-            Ok(Secret::new(bytes))
-        })
-        .await
     }
 }

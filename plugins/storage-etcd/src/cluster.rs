@@ -74,7 +74,7 @@ impl Cluster {
         }))
     }
 
-    /// Returns separate connections to the same etcd cluster. Watches and locks use their own,
+    /// Returns separate connections to the same etcd cluster. Locks use their own,
     /// because large responses can delay others on the same connection (etcd issue 15402).
     pub(crate) fn separate(&self) -> Self {
         Self::with_shared(self.shared.clone())

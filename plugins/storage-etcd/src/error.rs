@@ -130,12 +130,6 @@ pub(crate) fn is_authentication_off(error: &ClientError) -> bool {
     etcd_message(status) == Some("authentication is not enabled")
 }
 
-/// Reports whether a response was larger than the client accepts.
-pub(crate) fn is_response_too_large(error: &ClientError) -> bool {
-    let ClientError::GRpcStatus(status) = error else { return false };
-    status.message().starts_with(RESPONSE_TOO_LARGE)
-}
-
 /// Returns the message of a status without its prefix, if the status is from etcd.
 fn etcd_message(status: &Status) -> Option<&str> {
     status.message().strip_prefix("etcdserver: ")
@@ -335,7 +329,7 @@ mod tests {
                 check(code, message, (ErrorKind::Unavailable, true, Retry::NewConnection));
 
                 let error = ClientError::GRpcStatus(Status::new(code, message));
-                let verdicts = [is_lease_missing, is_permission_denied, is_response_too_large];
+                let verdicts = [is_lease_missing, is_permission_denied];
                 assert!(!verdicts.iter().any(|holds| holds(&error)), "{code:?} {message}");
             }
         }

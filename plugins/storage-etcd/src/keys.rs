@@ -4,7 +4,7 @@
 //! `/vault/core/keyring`, as in Vault. The lock `core/lock` has the etcd key `/vault//core/lock`.
 //! No entry has an empty segment, so locks never collide with entries.
 
-/// Converts storage keys of the server to etcd keys and back.
+/// Converts storage keys of the server to etcd keys.
 #[derive(Clone, Debug, Eq, PartialEq)]
 pub(crate) struct Keys {
     /// Prefix of all etcd keys. It begins and ends with `/`.
@@ -33,13 +33,6 @@ impl Keys {
     pub(crate) fn lock(&self, key: &str) -> String {
         format!("{}/{key}", self.root)
     }
-
-    /// Converts an etcd key to a storage key. Returns `None` if the etcd key does not belong to a
-    /// storage entry.
-    pub(crate) fn entry_of<'a>(&self, etcd_key: &'a [u8]) -> Option<&'a str> {
-        let key = etcd_key.strip_prefix(self.root.as_bytes())?;
-        std::str::from_utf8(key).ok().filter(|key| !key.starts_with('/'))
-    }
 }
 
 #[cfg(test)]
@@ -57,13 +50,5 @@ mod tests {
         check("//a//b", "/a/b/");
         check("/", "/");
         check("", "/");
-    }
-
-    #[test]
-    fn locks_are_no_entries() {
-        let keys = Keys::new("/vault");
-        assert_eq!(keys.entry_of(keys.entry("core/lock").as_bytes()), Some("core/lock"));
-        assert_eq!(keys.entry_of(keys.lock("core/lock").as_bytes()), None);
-        assert_eq!(keys.entry_of(b"/other/core/lock"), None);
     }
 }

@@ -6,7 +6,6 @@
 //! [`HaLock`](plugin_api::HaLock). Both send their requests through `cluster.rs`, which chooses a
 //! member of the cluster.
 
-mod changes;
 mod channel;
 mod cluster;
 mod config;
@@ -30,7 +29,7 @@ plugin_api::export! {
     provider = EtcdProvider,
     manifest = {
         name: "etcd",
-        kinds: [storage, storage_changes, ha_lock],
+        kinds: [storage, ha_lock],
         license: "Apache-2.0",
         description: "Storage and HA lock on an etcd cluster.",
     },

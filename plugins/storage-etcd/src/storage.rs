@@ -1,17 +1,15 @@
 //! Implementation of the `Storage` trait for etcd.
 
-use std::{sync::Arc, time::Duration};
+use std::sync::Arc;
 
 use async_trait::async_trait;
 use bytes::Bytes;
 use etcd_client::Client;
 use plugin_api::{
-    Capabilities, Changes, Check, Entry, Error, ErrorKind, Op, Page, Result, Storage, Version,
-    Write, key,
+    Capabilities, Check, Entry, Error, ErrorKind, Op, Page, Result, Storage, Version, Write, key,
 };
 
 use crate::{
-    changes::Feed,
     cluster::{Cluster, Repeat, kv},
     config::Config,
     error::full,
@@ -31,19 +29,17 @@ pub(crate) struct EtcdStorage {
     cluster: Cluster,
     keys: Keys,
     capabilities: Capabilities,
-    feed: Feed,
 }
 
 impl EtcdStorage {
     pub(crate) fn new(cluster: Cluster, keys: Keys, config: &Config) -> Self {
         let batch_bytes = config.max_request_bytes - OVERHEAD_BYTES;
-        let mut capabilities = Capabilities::basic()
+        let capabilities = Capabilities::basic()
             .with_batches(config.max_txn_ops, batch_bytes)
             .with_checks()
             .with_entry_limits(KEY_BYTES_MAX, batch_bytes - KEY_BYTES_MAX);
-        capabilities.changes = true;
 
-        Self { feed: Feed::new(cluster.separate(), keys.clone()), cluster, keys, capabilities }
+        Self { cluster, keys, capabilities }
     }
 
     async fn read(&self, op: Op, key: &str) -> Result<Option<Entry>> {
@@ -129,10 +125,6 @@ impl Storage for EtcdStorage {
         }
     }
 
-    async fn changes(&self, op: Op, cursor: Option<&str>, wait: Duration) -> Result<Changes> {
-        self.feed.changes(op, cursor, wait).await
-    }
-
     async fn health(&self, op: Op) -> Result<()> {
         // This read needs a majority of the members. It also records the keys by which the provider
         // recognizes its data after a restore of etcd.
@@ -151,7 +143,6 @@ impl Storage for EtcdStorage {
     }
 
     async fn close(&self) -> Result<()> {
-        self.feed.close();
         self.cluster.close();
         Ok(())
     }

@@ -34,17 +34,11 @@ struct Rule {
     canaries: &'static str,
     /// Reason why no case tests the rule. It completes "Not tested, because".
     gap: Option<&'static str>,
-    /// Whether the server never calls the function, so that a report need not list it as untested.
-    is_optional: bool,
 }
 
 impl Rule {
     const fn tested(text: &'static str, cases: &'static str, canaries: &'static str) -> Self {
-        Self { text, cases, canaries, gap: None, is_optional: false }
-    }
-
-    const fn optional(text: &'static str, cases: &'static str, canaries: &'static str) -> Self {
-        Self { is_optional: true, ..Self::tested(text, cases, canaries) }
+        Self { text, cases, canaries, gap: None }
     }
 
     const fn untested(text: &'static str, why: &'static str) -> Self {
@@ -83,7 +77,7 @@ pub(crate) fn untested(report: &Report) -> Vec<UntestedRule> {
     };
     let is_clustered = report.capabilities.is_some_and(|it| it.clustered);
     let rules = rules.iter().chain(storage::CLUSTERED.iter().filter(|_| is_clustered));
-    rules.filter(|rule| !rule.is_optional).flat_map(|rule| rule.gaps(contract, report)).collect()
+    rules.flat_map(|rule| rule.gaps(contract, report)).collect()
 }
 
 /// Records that the storage case `D01` has passed without a kill of a process.

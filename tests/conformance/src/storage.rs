@@ -1,7 +1,7 @@
 //! Tests of storages, in groups:
 //!
 //! `S` single keys, `L` listings, `V` versions, `B` batches, `U` undeclared capabilities,
-//! `C` consistency, `D` durability, `G` changes, `F` network errors, `Y` lifecycle.
+//! `C` consistency, `D` durability, `F` network errors, `Y` lifecycle.
 //!
 //! A declared capability must work. Calls that need an undeclared one must return `unsupported`.
 
@@ -20,7 +20,6 @@ use crate::{
 
 mod basic;
 mod batch;
-mod changes;
 mod checks;
 mod consistency;
 mod durability;
@@ -69,7 +68,6 @@ pub async fn run(factory: &dyn Factory, options: &Options) -> Report {
     consistency::run(&mut suite).await;
     let lacks_kill = durability::run(&mut suite).await;
     service::run(&mut suite).await;
-    changes::run(&mut suite).await;
     faults::run(&mut suite).await;
     // This group is the last one, because it also checks the errors of all other cases.
     lifecycle::run(&mut suite).await;

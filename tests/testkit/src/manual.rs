@@ -105,7 +105,6 @@ fn storage_cells(capabilities: Option<Capabilities>) -> String {
     let names = names(&[
         ("batches", declared.atomic_batch()),
         ("checks", declared.checks),
-        ("changes", declared.changes),
         ("clustered", declared.clustered),
     ]);
     let batch = match (declared.max_batch_ops, declared.max_batch_bytes) {

@@ -7,7 +7,7 @@
 //! function `open_object`, and gets an ordinary instance for reads and writes. Only the cluster
 //! methods keep using the channel.
 
-use std::{collections::BTreeMap, sync::Arc, time::Duration};
+use std::{collections::BTreeMap, sync::Arc};
 
 use async_trait::async_trait;
 use serde::{Deserialize, Serialize};
@@ -21,8 +21,8 @@ use super::{
     transport::{RemoteTransport, TransportObject},
 };
 use crate::{
-    Account, Capabilities, Changes, Check, ClusteredStorage, Entry, Error, Existing, NodeIdentity,
-    Op, Opened, Page, Provider, Result, Settings, Storage, Transport, Version, Write,
+    Account, Capabilities, Check, ClusteredStorage, Entry, Error, Existing, NodeIdentity, Op,
+    Opened, Page, Provider, Result, Settings, Storage, Transport, Version, Write,
 };
 
 /// The server's access to the function tables of a plugin.
@@ -192,10 +192,6 @@ impl Storage for WithCluster {
 
     async fn apply(&self, op: Op, checks: &[Check], writes: &[Write]) -> Result<Vec<Version>> {
         self.storage.apply(op, checks, writes).await
-    }
-
-    async fn changes(&self, op: Op, cursor: Option<&str>, wait: Duration) -> Result<Changes> {
-        self.storage.changes(op, cursor, wait).await
     }
 
     async fn health(&self, op: Op) -> Result<()> {

@@ -6,10 +6,10 @@
 use std::{ptr, sync::Arc, time::Duration};
 
 use crate::{
-    Blob, Bytes, Changes, Entry, Error, Page, SealStatus, Secret, Version,
+    Blob, Bytes, Entry, Error, Page, SealStatus, Secret, Version,
     abi::{
-        self, SrAnswer, SrApplied, SrBlob, SrBytes, SrChanges, SrGranted, SrOpened, SrPage,
-        SrSealStatus, SrSecret, SrValue, struct_size,
+        self, SrAnswer, SrApplied, SrBlob, SrBytes, SrGranted, SrOpened, SrPage, SrSealStatus,
+        SrSecret, SrValue, struct_size,
     },
     native::{host::Host, instance::Instance},
 };
@@ -110,20 +110,6 @@ impl CallOutput for Vec<Version> {
     }
 }
 
-impl CallOutput for Changes {
-    fn send(&self, responder: &Responder) {
-        let packed = pack(self.keys.iter().map(String::as_bytes));
-        responder.succeed(&SrChanges {
-            struct_size: struct_size::<SrChanges>(),
-            count: self.keys.len() as u32,
-            overflow: self.overflow.into(),
-            reserved: 0,
-            cursor: SrBytes::of(self.cursor.as_bytes()),
-            packed: SrBytes::of(&packed),
-        });
-    }
-}
-
 /// The result of `acquire` and `renew`: for how long the lock excludes all other owners.
 impl CallOutput for Option<Duration> {
     fn send(&self, responder: &Responder) {
@@ -190,7 +176,6 @@ impl CallOutput for Arc<Instance> {
             handle: Self::into_raw(Self::clone(self)).cast_mut().cast(),
             caps: flags(&[
                 (capabilities.checks, abi::CAP_CHECKS),
-                (capabilities.changes, abi::CAP_CHANGES),
                 (renews_in_any_order, abi::CAP_RENEWS_IN_ANY_ORDER),
             ]),
             reserved: 0,

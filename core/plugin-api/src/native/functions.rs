@@ -25,7 +25,7 @@ pub(super) static STORAGE: SrStorage = SrStorage {
     get: Some(get),
     list: Some(list),
     apply: Some(apply),
-    changes: Some(changes),
+    changes: None,
     health: Some(health),
 };
 
@@ -43,7 +43,7 @@ pub(super) static SEAL: SrSeal = SrSeal {
     status: Some(status),
     wrap: Some(wrap),
     unwrap: Some(unwrap),
-    random: Some(random),
+    random: None,
 };
 
 // === storage ===
@@ -74,21 +74,6 @@ unsafe extern "C" fn apply(h: *mut c_void, batch: *const SrBatch, call: *const S
         run(h, call, Writes, async |it, op| {
             let (checks, writes) = batch_of(batch)?;
             it.storage()?.apply(op, &checks, &writes).await
-        });
-    }
-}
-
-unsafe extern "C" fn changes(
-    h: *mut c_void,
-    cursor: *const SrBytes,
-    wait_ms: u64,
-    call: *const SrCall,
-) {
-    // SAFETY: see `get`. The cursor may be null.
-    unsafe {
-        run(h, call, Reads, async |it, op| {
-            let cursor = cursor.as_ref().map(|cursor| text(*cursor)).transpose()?;
-            it.storage()?.changes(op, cursor, Duration::from_millis(wait_ms)).await
         });
     }
 }
@@ -168,15 +153,6 @@ unsafe extern "C" fn unwrap(
     unsafe {
         run(h, call, Reads, async |it, op| {
             it.seal()?.unwrap(op, &blob_of(blob)?, slice(aad)).await
-        });
-    }
-}
-
-unsafe extern "C" fn random(h: *mut c_void, length: u64, call: *const SrCall) {
-    // SAFETY: see `get`.
-    unsafe {
-        run(h, call, Reads, async |it, op| {
-            it.seal()?.random(op, usize::try_from(length).unwrap_or(usize::MAX)).await
         });
     }
 }

@@ -59,23 +59,6 @@ pub mod storage {
     pub use self::exports::strongroom::plugin::storage::{Check, Entry, Guest, Page, Write};
 }
 
-/// Bindings that export the WIT interface `storage-changes`.
-pub mod storage_changes {
-    wit_bindgen::generate!({
-        inline: "
-            package strongroom:guest-storage-changes;
-            world guest-storage-changes { export strongroom:plugin/storage-changes@0.2.0; }
-        ",
-        path: "wit",
-        world: "strongroom:guest-storage-changes/guest-storage-changes",
-        with: { "strongroom:plugin/types@0.2.0": crate::wasm::bindings::host::types },
-        pub_export_macro: true,
-        export_macro_name: "export_storage_changes",
-    });
-
-    pub use self::exports::strongroom::plugin::storage_changes::{Changes, Guest};
-}
-
 /// Bindings that export the WIT interface `ha-lock`.
 pub mod ha_lock {
     wit_bindgen::generate!({

@@ -15,7 +15,7 @@ use crate::{
             ha_lock,
             host::types::{self, Op},
             provider::{self, extras},
-            seal, storage, storage_changes,
+            seal, storage,
         },
         convert::{op, settings, whole_milliseconds},
         run::run,
@@ -130,17 +130,6 @@ impl<C: Component> storage::Guest for C {
     }
 }
 
-impl<C: Component> storage_changes::Guest for C {
-    fn poll(
-        cx: Op,
-        cursor: Option<String>,
-        wait_ms: u32,
-    ) -> ExportResult<storage_changes::Changes> {
-        let wait = Duration::from_millis(wait_ms.into());
-        answer(async { storage()?.changes(op(cx), cursor.as_deref(), wait).await })
-    }
-}
-
 impl<C: Component> ha_lock::Guest for C {
     fn acquire(cx: Op, key: String, owner: String, ttl_ms: u32) -> ExportResult<Option<u32>> {
         let ttl = Duration::from_millis(ttl_ms.into());
@@ -174,8 +163,8 @@ impl<C: Component> seal::Guest for C {
         Ok(plaintext.expose().clone())
     }
 
-    fn random(cx: Op, length: u32) -> ExportResult<Vec<u8>> {
-        let bytes = run(async { seal()?.random(op(cx), length as usize).await })?;
-        Ok(bytes.expose().clone())
+    /// A component must export every function of an interface. The server never calls this one.
+    fn random(_cx: Op, _length: u32) -> ExportResult<Vec<u8>> {
+        Err(Error::unsupported("random").into())
     }
 }

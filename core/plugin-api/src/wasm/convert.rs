@@ -5,9 +5,9 @@ use std::time::Duration;
 use bytes::Bytes;
 
 use crate::{
-    Account, Blob, Capabilities, Changes, Check, Entry, Error, ErrorKind, Op, Page, Result,
-    SealStatus, Settings, Version, Write,
-    wasm::bindings::{host::types, provider::extras, seal, storage, storage_changes},
+    Account, Blob, Capabilities, Check, Entry, Error, ErrorKind, Op, Page, Result, SealStatus,
+    Settings, Version, Write,
+    wasm::bindings::{host::types, provider::extras, seal, storage},
 };
 
 pub(crate) fn op(op: types::Op) -> Op {
@@ -69,7 +69,7 @@ impl From<Capabilities> for types::Capabilities {
             max_batch_ops: saturate(caps.max_batch_ops),
             max_batch_bytes: saturate(caps.max_batch_bytes),
             checks: caps.checks,
-            changes: caps.changes,
+            changes: false,
             max_key_bytes: saturate(caps.max_key_bytes),
             max_value_bytes: saturate(caps.max_value_bytes),
             clustered: caps.clustered,
@@ -123,12 +123,6 @@ impl From<storage::Write> for Write {
             storage::Write::Put((key, value)) => Self::Put(key, Bytes::from(value)),
             storage::Write::Delete(key) => Self::Delete(key),
         }
-    }
-}
-
-impl From<Changes> for storage_changes::Changes {
-    fn from(changes: Changes) -> Self {
-        Self { cursor: changes.cursor, keys: changes.keys, overflow: changes.overflow }
     }
 }
 

@@ -48,8 +48,8 @@ impl Restart {
         Self { arguments, is_possible: target.config.as_deref().is_none_or(can_be_read_again) }
     }
 
-    /// Starts this binary again, and returns the sample of its seal: the first blobs and random
-    /// bytes of a new instance.
+    /// Starts this binary again, and returns the sample of its seal: the first blobs of a new
+    /// instance.
     pub(crate) async fn sample(&self) -> Result<Sample> {
         let text = self.run(SAMPLE_FILE, "", ExitStatus::success).await.map_err(|error| {
             Error::new(

@@ -1,12 +1,12 @@
 //! Validation of a plugin's answers. Native plugins and WASM components follow the same rules.
 
-use plugin_api::{Blob, Changes, Error, ErrorKind, Page, Result, Secret, Version, Write, key};
+use plugin_api::{Blob, Error, ErrorKind, Page, Result, Secret, Version, Write, key};
 
 use crate::telemetry::{SEARCHED_BYTES_MAX, printable};
 
-/// Maximum number of names in one page of a listing, and of keys in one answer of `changes`.
+/// Maximum number of names in one page of a listing.
 pub(crate) const LIST_MAX: usize = 100_000;
-/// Maximum length in bytes of a text in a plugin's answer, such as a cursor or key ID. Does not
+/// Maximum length in bytes of a text in a plugin's answer, such as a key ID. Does not
 /// apply to storage keys.
 const TEXT_BYTES_MAX: usize = 32 << 10;
 /// Maximum length of a plugin's error message, in bytes. Longer ones are truncated.
@@ -93,13 +93,6 @@ pub(crate) fn page(page: &Page, prefix: &str, after: &str, limit: usize) -> Resu
     Ok(())
 }
 
-/// Checks the number and the validity of the changed keys that a plugin reports.
-pub(crate) fn changes(changes: &Changes) -> Result<()> {
-    ensure(changes.keys.len() <= LIST_MAX, "a list of changes has too many keys")?;
-    let are_valid = changes.keys.iter().all(|changed| key::check_key(changed).is_ok());
-    ensure(are_valid, "a list of changes has an invalid key")
-}
-
 /// Checks the length of a secret that a seal plugin has wrapped.
 pub(crate) fn wrapped(blob: &Blob) -> Result<()> {
     let bytes = blob.ciphertext.len().max(blob.iv.len());
@@ -107,7 +100,7 @@ pub(crate) fn wrapped(blob: &Blob) -> Result<()> {
     ensure(!blob.ciphertext.is_empty(), "a wrapped secret is empty")
 }
 
-/// Checks the length of an unwrapped secret or of random bytes from a seal plugin.
+/// Checks the length of an unwrapped secret from a seal plugin.
 pub(crate) fn secret(bytes: Vec<u8>) -> Result<Secret<Vec<u8>>> {
     let secret = Secret::new(bytes);
     ensure(secret.expose().len() <= SECRET_BYTES_MAX, "a secret is too long")?;

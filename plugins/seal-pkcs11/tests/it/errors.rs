@@ -1,9 +1,14 @@
 //! Tests of the PKCS#11 seal's errors, and of RSA encryption inside and outside the HSM.
 
 use cryptoki::types::AuthPin;
-use plugin_api::{ErrorKind, Secret};
+use plugin_api::{Blob, ErrorKind, Result, Seal, Secret};
 
 use crate::softhsm::{AES, PIN, RSA, op, with_hsm};
+
+/// Makes a call that needs a login.
+async fn wrap(seal: &dyn Seal) -> Result<Blob> {
+    seal.wrap(op(), &Secret::new(vec![7; 32]), b"").await
+}
 
 #[test]
 fn a_wrong_library_is_an_error_of_the_setting() {
@@ -24,17 +29,17 @@ fn a_wrong_pin_is_tried_once() {
     with_hsm(async |hsm| {
         let settings = [AES[0], ("pin", WRONG)];
         let seal = hsm.open(&settings).await.unwrap();
-        let error = seal.random(op(), 1).await.unwrap_err();
+        let error = wrap(&*seal).await.unwrap_err();
         assert_eq!((error.kind, error.retryable), (ErrorKind::Unauthenticated, false));
         assert!(error.message.contains("refused the PIN"), "{error}");
         // After this change, the token would accept the refused PIN.
         hsm.change(|session| {
             session.set_pin(&AuthPin::from(PIN), &AuthPin::from(WRONG)).unwrap();
         });
-        assert_eq!(seal.random(op(), 1).await.unwrap_err(), error);
+        assert_eq!(wrap(&*seal).await.unwrap_err(), error);
         assert!(!seal.status(op()).await.unwrap().healthy);
         let second = hsm.open(&settings).await.unwrap();
-        assert_eq!(second.random(op(), 1).await.unwrap_err(), error);
+        assert_eq!(wrap(&*second).await.unwrap_err(), error);
     });
 }
 
@@ -47,13 +52,13 @@ fn the_file_of_a_refused_pin_is_read_again() {
         let seal = hsm.open(&[AES[0], ("pin", &source)]).await.unwrap();
         std::fs::write(&file, "next-pin").unwrap();
         let early = hsm.open(&[AES[0], ("pin", &source)]).await.unwrap();
-        early.random(op(), 1).await.unwrap_err();
-        seal.random(op(), 1).await.unwrap();
+        wrap(&*early).await.unwrap_err();
+        wrap(&*seal).await.unwrap();
         hsm.change(|session| {
             session.set_pin(&AuthPin::from(PIN), &AuthPin::from("next-pin")).unwrap();
         });
-        early.random(op(), 1).await.unwrap();
-        seal.random(op(), 1).await.unwrap();
+        wrap(&*early).await.unwrap();
+        wrap(&*seal).await.unwrap();
     });
 }
 

@@ -8,7 +8,7 @@ use conformance::{Environment, Network, ha_lock, storage};
 use etcd_client::ConnectOptions;
 use plugin_api::{HaLock, Opened, Result, Storage};
 
-use crate::cluster::{Cluster, open};
+use crate::cluster::{Cluster, op, open};
 
 /// Factory that opens the storage and the HA lock for the conformance suites.
 struct EtcdFactory(Cluster);
@@ -93,8 +93,7 @@ impl Network<dyn Storage> for EtcdFactory {
     }
 
     fn connections_max(&self) -> Option<usize> {
-        // One for requests and one for watches.
-        Some(2)
+        Some(1)
     }
 }
 
@@ -145,4 +144,20 @@ async fn a_short_time_to_live_is_granted() {
     let (lock, ttl) = (factory.lock().await.unwrap(), Duration::from_millis(300));
     let granted = lock.acquire(crate::cluster::op(), "core/lock", "one", ttl).await.unwrap();
     assert_eq!(granted, Some(ttl));
+}
+
+/// Checks that an HA lock is an etcd key, but not a storage entry.
+#[tokio::test]
+async fn a_lock_is_no_entry() {
+    let cluster = Cluster::start(1, &[]).await;
+    let opened = cluster.open().await;
+    let (storage, lock) = (opened.storage.unwrap(), opened.ha_lock.unwrap());
+    let ttl = Duration::from_secs(5);
+
+    lock.acquire(op(), "core/lock", "one", ttl).await.unwrap().unwrap();
+    storage.put(op(), "core/lock", "entry".into()).await.unwrap();
+    assert_eq!(storage.list(op(), "", "", 0).await.unwrap().keys, ["core/"]);
+
+    storage.delete(op(), "core/lock").await.unwrap();
+    assert!(lock.renew(op(), "core/lock", "one", ttl).await.unwrap().is_some());
 }

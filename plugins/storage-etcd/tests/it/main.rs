@@ -3,8 +3,6 @@
 #[cfg(test)]
 mod certificates;
 #[cfg(test)]
-mod changes;
-#[cfg(test)]
 mod cluster;
 #[cfg(test)]
 mod conformance;

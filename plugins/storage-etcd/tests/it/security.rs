@@ -138,8 +138,8 @@ impl Environment for SecuredCluster {
 #[ignore = "slow: tests/run full runs it"]
 async fn a_secured_cluster_conforms() {
     let mut options = Options::of(Class::Quick);
-    // Single keys, listings, versions, reports of changes, errors of the network and their texts.
-    options.only = ["S", "L01", "V", "B03", "G01", "F", "Y05"].map(str::to_owned).into();
+    // Single keys, listings, versions, errors of the network and their texts.
+    options.only = ["S", "L01", "V", "B03", "F", "Y05"].map(str::to_owned).into();
     let report = storage::run(&SecuredCluster::start().await, &options).await;
     println!("{report}");
     report.assert_ok();
@@ -149,15 +149,12 @@ async fn a_secured_cluster_conforms() {
 async fn tokens_are_renewed() {
     let secured = SecuredCluster::start().await;
     let storage = storage::Factory::open(&secured).await.unwrap();
-    let cursor = storage.changes(op(), None, Duration::ZERO).await.unwrap().cursor;
     storage.put(op(), "k", Bytes::from("1")).await.unwrap();
     // etcd keeps its tokens in memory.
     secured.cluster.kill(0);
     secured.cluster.run(0);
     secured.cluster.ready(secured.options().with_user("root", PASSWORD)).await;
     storage.put(op(), "k", Bytes::from("2")).await.unwrap();
-    let wait = Duration::from_secs(5);
-    assert_eq!(storage.changes(op(), Some(&cursor), wait).await.unwrap().keys, ["k"]);
 
     // Tokens of version 3.4 also end with each change of a user or role.
     let options = secured.options().with_user("root", PASSWORD);
@@ -213,23 +210,10 @@ async fn expired_tokens_are_renewed() {
     let opened = open(&settings).await.unwrap();
     let (storage, lock) = (opened.storage.unwrap(), opened.ha_lock.unwrap());
     assert!(lock.acquire(op(), "core/lock", "one", TTL * 20).await.unwrap().is_some());
-    let mut cursor = storage.changes(op(), None, Duration::ZERO).await.unwrap().cursor;
     for value in ["1", "2"] {
         tokio::time::sleep(TTL * 2).await;
         storage.put(op(), "k", Bytes::from(value)).await.unwrap();
         assert_eq!(storage.get(op(), "k").await.unwrap().unwrap().value, value);
         assert!(lock.renew(op(), "core/lock", "one", TTL * 20).await.unwrap().is_some());
-        // This closes the watch of the first round.
-        let first = storage.changes(op(), Some("1"), TTL).await;
-        let mut seen = storage.changes(op(), Some(&cursor), TTL).await;
-        // The server asks again after a temporary error, or if the wait has ended without changes.
-        for _ in 0..5 {
-            if seen.as_ref().map_or_else(|error| error.retryable, |it| it.keys.is_empty()) {
-                seen = storage.changes(op(), Some(&cursor), TTL).await;
-            }
-        }
-        let seen = seen.unwrap_or_else(|error| panic!("{error}, after {first:?}"));
-        assert_eq!(seen.keys, ["k"]);
-        cursor = seen.cursor;
     }
 }

@@ -1,4 +1,4 @@
-//! A storage with all capabilities that a component can have: batches, checks and changes. It also
+//! A storage with all capabilities that a component can have: batches and checks. It also
 //! has an HA lock. Its data is one file in a granted folder.
 //!
 //! The provider `Ledger` opens a `LedgerStorage`, which implements both `Storage` and `HaLock`.
@@ -8,16 +8,15 @@
 mod file;
 
 use std::{
-    collections::{BTreeMap, BTreeSet, VecDeque},
+    collections::BTreeMap,
     path::Path,
     sync::{Arc, Mutex, MutexGuard, PoisonError},
-    thread,
     time::{Duration, Instant},
 };
 
 use plugin_api::{
-    Bytes, Capabilities, Changes, Check, Entry, Error, ErrorKind, HaLock, Op, Opened, Page,
-    Provider, Result, Settings, Storage, Version, Write, async_trait, key,
+    Bytes, Capabilities, Check, Entry, Error, HaLock, Op, Opened, Page, Provider, Result, Settings,
+    Storage, Version, Write, async_trait, key,
 };
 
 use crate::file::{File, Record};
@@ -28,16 +27,14 @@ const VALUE_BYTES_MAX: usize = 1 << 20;
 const BATCH_OPS_MAX: usize = 1_000;
 /// Maximum size of a storage batch, in bytes.
 const BATCH_BYTES_MAX: usize = 4 << 20;
-/// Number of changes that the test storage keeps. A caller with an older cursor gets `overflow`.
-const CHANGES_MAX: usize = 10_000;
 
 plugin_api::export! {
     provider = Ledger,
     manifest = {
         name: "ledger",
-        kinds: [storage, storage_changes, ha_lock],
+        kinds: [storage, ha_lock],
         license: "Apache-2.0",
-        description: "A storage with its lock and its changes in one file.",
+        description: "A storage with its lock in one file.",
     }
 }
 
@@ -69,10 +66,8 @@ struct LedgerStorage {
 struct State {
     values: BTreeMap<String, StoredValue>,
     locks: BTreeMap<String, LockState>,
-    /// Total number of storage writes, which is also the current cursor of the change feed.
+    /// Total number of storage writes.
     written: u64,
-    /// Storage keys of the most recent writes, oldest first.
-    recent: VecDeque<String>,
 }
 
 /// A value, and the number of the write that stored it, which is its version.
@@ -95,10 +90,7 @@ impl State {
     /// lock gets its full TTL again, because the elapsed time is unknown.
     fn apply_record(&mut self, record: Record) {
         match record {
-            Record::Written(written) => {
-                self.written = written;
-                self.recent.clear();
-            }
+            Record::Written(written) => self.written = written,
             Record::Lock { key, ttl_ms: 0, .. } => _ = self.locks.remove(&key),
             Record::Lock { key, owner, ttl_ms } => {
                 let until = Instant::now() + Duration::from_millis(ttl_ms.into());
@@ -108,7 +100,6 @@ impl State {
                 self.written = before;
                 for write in writes {
                     self.written += 1;
-                    self.recent.push_back(write.key().to_owned());
                     match write {
                         Write::Put(key, value) => {
                             self.values.insert(key, StoredValue { value, number: self.written });
@@ -116,8 +107,6 @@ impl State {
                         Write::Delete(key) => _ = self.values.remove(&key),
                     }
                 }
-                let old = self.recent.len().saturating_sub(CHANGES_MAX);
-                self.recent.drain(..old);
             }
         }
     }
@@ -130,13 +119,6 @@ impl State {
 
     fn version(&self, key: &str) -> Option<Version> {
         self.values.get(key).map(|stored| Version::from(stored.number))
-    }
-
-    /// Returns the keys written after a cursor, or `None` if the cursor is too old.
-    fn since(&self, cursor: u64) -> Option<BTreeSet<String>> {
-        let missed = usize::try_from(self.written.checked_sub(cursor)?).ok()?;
-        let first = self.recent.len().checked_sub(missed)?;
-        Some(self.recent.iter().skip(first).cloned().collect())
     }
 
     /// Returns the file records that rebuild the storage's current values and locks.
@@ -176,12 +158,10 @@ impl LedgerStorage {
 #[async_trait]
 impl Storage for LedgerStorage {
     fn capabilities(&self) -> Capabilities {
-        let mut caps = Capabilities::basic()
+        Capabilities::basic()
             .with_batches(BATCH_OPS_MAX, BATCH_BYTES_MAX)
             .with_checks()
-            .with_entry_limits(key::KEY_BYTES_MAX, VALUE_BYTES_MAX);
-        caps.changes = true;
-        caps
+            .with_entry_limits(key::KEY_BYTES_MAX, VALUE_BYTES_MAX)
     }
 
     async fn get(&self, _op: Op, key: &str) -> Result<Option<Entry>> {
@@ -227,24 +207,6 @@ impl Storage for LedgerStorage {
             Write::Delete(_) => Version::NONE,
         };
         Ok((before + 1..).zip(writes).map(version).collect())
-    }
-
-    /// Returns the storage keys that have changed since `cursor`. If there are none, blocks the
-    /// WASM instance for `wait`.
-    async fn changes(&self, _op: Op, cursor: Option<&str>, wait: Duration) -> Result<Changes> {
-        let state = &self.open().0;
-        let cursor_now = state.written.to_string();
-        let Some(cursor) = cursor else {
-            return Ok(Changes { cursor: cursor_now, ..Changes::default() });
-        };
-        let wrong = || Error::new(ErrorKind::InvalidArgument, "the cursor is invalid");
-        let since = state.since(cursor.parse().map_err(|_not_a_number| wrong())?);
-        if since.as_ref().is_some_and(BTreeSet::is_empty) {
-            thread::sleep(wait);
-        }
-        let overflow = since.is_none();
-        let keys = since.unwrap_or_default().into_iter().collect();
-        Ok(Changes { cursor: cursor_now, keys, overflow })
     }
 }
 

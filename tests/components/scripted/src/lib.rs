@@ -19,7 +19,7 @@ plugin_api::export! {
     provider = provider::ScriptedProvider,
     manifest = {
         name: "scripted",
-        kinds: [storage, storage_changes, ha_lock, seal],
+        kinds: [storage, ha_lock, seal],
         license: "Apache-2.0",
         description: "Scripted answers.",
     },

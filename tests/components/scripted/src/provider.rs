@@ -3,10 +3,10 @@
 use std::{sync::Arc, time::Duration};
 
 use plugin_api::{
-    Account, Blob, Capabilities, Changes, Check, ClusteredStorage, Declaration, Entry, ErrorKind,
-    Existing, HaLock, Op, Opened, Page, Placement, Properties, Provider, Result, Seal, SealStatus,
-    Secret, Setting, SettingType, Settings, Storage, Transport, Version, WrapMode, Write,
-    async_trait, settings::optional,
+    Account, Blob, Capabilities, Check, ClusteredStorage, Declaration, Entry, ErrorKind, Existing,
+    HaLock, Op, Opened, Page, Placement, Properties, Provider, Result, Seal, SealStatus, Secret,
+    Setting, SettingType, Settings, Storage, Transport, Version, WrapMode, Write, async_trait,
+    settings::optional,
 };
 
 use crate::{
@@ -110,9 +110,7 @@ fn open(
 impl Scripted {
     /// Returns an instance without limits.
     pub(crate) fn new(script: Arc<Script>) -> Self {
-        let mut capabilities = Capabilities::basic().with_batches(8, usize::MAX).with_checks();
-        capabilities.changes = true;
-
+        let capabilities = Capabilities::basic().with_batches(8, usize::MAX).with_checks();
         let renews_in_any_order = script.values().flag();
         Self { script, capabilities, renews_in_any_order, cluster: None }
     }
@@ -185,16 +183,6 @@ impl Storage for Scripted {
         Ok(writes.iter().map(version).collect())
     }
 
-    async fn changes(&self, op: Op, cursor: Option<&str>, wait: Duration) -> Result<Changes> {
-        self.script.record_duration(wait);
-        let mut values = self.script.call(op, "changes", cursor.map(str::as_bytes).as_slice())?;
-
-        // The host asks a component again while it reports nothing and the caller waits.
-        let keys = values.list(Values::key);
-        let overflow = values.flag() || (keys.is_empty() && cursor.is_some());
-        Ok(Changes { cursor: values.text(), keys, overflow })
-    }
-
     async fn health(&self, op: Op) -> Result<()> {
         self.script.call(op, "health", &[]).map(drop)
     }
@@ -254,9 +242,5 @@ impl Seal for Scripted {
         let Blob { ciphertext, iv, key_id, mechanism } = blob;
         let arguments = [ciphertext, iv, key_id.as_bytes(), &mechanism.to_le_bytes(), aad];
         Ok(self.script.call(op, "unwrap", &arguments)?.bytes(1 << 20).into())
-    }
-
-    async fn random(&self, op: Op, length: usize) -> Result<Secret<Vec<u8>>> {
-        Ok(self.script.call(op, "random", &[])?.exact_bytes(length).into())
     }
 }

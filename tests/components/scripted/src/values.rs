@@ -66,7 +66,7 @@ impl Values {
         self.exact_bytes(length)
     }
 
-    pub(crate) fn exact_bytes(&mut self, length: usize) -> Vec<u8> {
+    fn exact_bytes(&mut self, length: usize) -> Vec<u8> {
         let mut bytes = self.0.bytes(length.min(251)).repeat(length.div_ceil(251));
         bytes.truncate(length);
         bytes
@@ -113,7 +113,6 @@ impl Values {
             .with_batches(self.size().max(1), self.size().max(1))
             .with_entry_limits(self.size(), self.size());
         capabilities.checks = self.flag();
-        capabilities.changes = self.flag();
         capabilities
     }
 

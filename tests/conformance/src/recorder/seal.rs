@@ -18,8 +18,4 @@ impl Seal for RecordedProvider<dyn Seal> {
     async fn unwrap(&self, op: Op, blob: &Blob, aad: &[u8]) -> Result<Secret<Vec<u8>>> {
         self.recorder.record("unwrap", || self.inner.unwrap(op, blob, aad)).await
     }
-
-    async fn random(&self, op: Op, length: usize) -> Result<Secret<Vec<u8>>> {
-        self.recorder.record("random", || self.inner.random(op, length)).await
-    }
 }

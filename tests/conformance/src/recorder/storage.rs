@@ -1,11 +1,8 @@
 //! A storage wrapper that records all calls for the conformance suite.
 
-use std::time::Duration;
-
 use async_trait::async_trait;
 use plugin_api::{
-    Capabilities, Changes, Check, ClusteredStorage, Entry, Op, Page, Result, Storage, Version,
-    Write,
+    Capabilities, Check, ClusteredStorage, Entry, Op, Page, Result, Storage, Version, Write,
 };
 
 use super::RecordedProvider;
@@ -26,10 +23,6 @@ impl Storage for RecordedProvider<dyn Storage> {
 
     async fn apply(&self, op: Op, checks: &[Check], writes: &[Write]) -> Result<Vec<Version>> {
         self.recorder.record("apply", || self.inner.apply(op, checks, writes)).await
-    }
-
-    async fn changes(&self, op: Op, cursor: Option<&str>, wait: Duration) -> Result<Changes> {
-        self.recorder.record("changes", || self.inner.changes(op, cursor, wait)).await
     }
 
     async fn health(&self, op: Op) -> Result<()> {

@@ -68,13 +68,10 @@ pub(super) const RULES: &[Rule] = &[
         "TruncatesAad",
     ),
     Rule::tested("Fails if the ciphertext or the nonce was changed.", "K03", "IgnoresTag"),
-    Rule::optional(RANDOM, "K14 K18", "FillsOneBlock SeedsRandomBytes"),
-    Rule::note("The server does not call this method, so a provider can keep the default."),
 ];
 
 const ENCRYPTION: &str =
     "The seal contract: encryption of small secrets with a key that never leaves the provider.";
 const UNIQUE_NONCES: &str =
     "A seal must never repeat a nonce, even after a restart or on another node.";
-const RANDOM: &str = "Returns random bytes from the provider, if it has a random number generator.";
 const SMALL_SAMPLE: &str = "the suite compares only a few values, and can miss a weak generator";

@@ -140,15 +140,6 @@ pub(super) const RULES: &[Rule] = &[
         "B02 B03 V01",
         "DeletesLast KeepsOneCheckPerKey",
     ),
-    Rule::note("The server does not call this method, so a provider can keep the default."),
-    Rule::optional(
-        "Returns the keys that other nodes have changed since `cursor`, or from now on if \
-         `cursor` is `None`.",
-        "G01 G03 G05",
-        "LosesChanges NumbersChangesEarly ReportsOneKeyPerBatch",
-    ),
-    Rule::optional("Waits up to `wait` for a change.", "G04", "WaitsTooLong"),
-    Rule::optional("A cursor remains valid after a restart.", "G02", "ForgetsCursors"),
     Rule::tested(
         "Checks that the storage can be used. The check fails at most 30 seconds after the \
          storage has lost its service, and succeeds again when the service is back.",

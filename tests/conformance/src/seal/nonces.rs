@@ -1,4 +1,4 @@
-//! Conformance cases for nonces and random bytes that repeat after a restart.
+//! Conformance cases for nonces that repeat after a restart.
 //!
 //! A counter, or a generator with a fixed seed, repeats its first values. So these cases compare the
 //! first blobs of new instances and of new processes.
@@ -17,15 +17,11 @@ use crate::case::{Verdict, ensure, skip};
 const SECRET: &[u8] = b"the same secret in each instance";
 /// Number of blobs in a sample.
 const BLOBS: usize = 4;
-/// Number of random bytes in a sample.
-const RANDOM_BYTES: usize = 32;
 
-/// The first blobs and random bytes of a new instance of a seal.
+/// The first blobs of a new instance of a seal.
 #[derive(Clone, Debug)]
 pub struct Sample {
     blobs: Vec<Blob>,
-    /// Empty if the seal has no random number generator.
-    random: Vec<u8>,
 }
 
 impl Sample {
@@ -36,19 +32,15 @@ impl Sample {
         for _ in 0..BLOBS {
             blobs.push(seal.wrap(op(), &secret, b"").await?);
         }
-
-        let random = match seal.random(op(), RANDOM_BYTES).await {
-            Err(error) if error.kind == ErrorKind::Unsupported => Vec::new(),
-            result => result?.expose().clone(),
-        };
-        Ok(Self { blobs, random })
+        Ok(Self { blobs })
     }
 
     /// Returns the sample as one line of text, to pass it to another process.
     pub fn encode(&self) -> String {
         let fields = |it: &Blob| json!([it.ciphertext, it.iv, it.key_id, it.mechanism]);
         let blobs: Vec<_> = self.blobs.iter().map(fields).collect();
-        json!([blobs, self.random]).to_string()
+        // The second element is unused, but the files that authors keep have it.
+        json!([blobs, []]).to_string()
     }
 
     /// Returns the blobs of a sample that a release of the seal has made, for later releases to decrypt.
@@ -65,7 +57,7 @@ impl Sample {
     /// Parses the result of [`encode`](Self::encode).
     pub fn decode(text: &str) -> Result<Self> {
         type Fields = (Vec<u8>, Vec<u8>, String, u64);
-        let (blobs, random): (Vec<Fields>, Vec<u8>) = serde_json::from_str(text)
+        let (blobs, _unused): (Vec<Fields>, Vec<u8>) = serde_json::from_str(text)
             .map_err(|error| Error::new(ErrorKind::Corrupt, format!("invalid sample: {error}")))?;
         let blob = |(ciphertext, iv, key_id, mechanism): Fields| Blob {
             ciphertext,
@@ -73,14 +65,13 @@ impl Sample {
             key_id,
             mechanism,
         };
-        Ok(Self { blobs: blobs.into_iter().map(blob).collect(), random })
+        Ok(Self { blobs: blobs.into_iter().map(blob).collect() })
     }
 }
 
 pub(super) async fn run(suite: &mut Suite<'_>) {
-    suite.case("K18", "a new instance repeats no nonces or random bytes", instances).await;
-    let title = "a new process has the same key, and repeats no nonces or random bytes";
-    suite.case("K19", title, processes).await;
+    suite.case("K18", "a new instance repeats no nonces", instances).await;
+    suite.case("K19", "a new process has the same key, and repeats no nonces", processes).await;
 }
 
 async fn instances(cx: &Context<'_>) -> Verdict {
@@ -122,10 +113,7 @@ async fn processes(cx: &Context<'_>) -> Verdict {
 }
 
 fn ensure_unrelated(first: &Sample, second: &Sample, source: &str) -> Verdict {
-    ensure_unique_nonces(first.blobs.iter().chain(&second.blobs), source)?;
-    ensure(first.random.is_empty() || first.random != second.random, || {
-        format!("{source} return the same random bytes")
-    })
+    ensure_unique_nonces(first.blobs.iter().chain(&second.blobs), source)
 }
 
 /// Fails the case if two blobs of one secret have the same nonce. The ciphertext stands for a nonce

@@ -1,26 +1,23 @@
-//! Seal conformance cases for settings, grants, random bytes and latency, and for secrets in errors
-//! and log lines.
+//! Seal conformance cases for settings, grants and latency, and for secrets in errors and log
+//! lines.
 
 use std::time::{Duration, Instant};
 
-use plugin_api::{Blob, ErrorKind, Secret};
+use plugin_api::{Blob, Secret};
 
 use super::{Context, Suite, op};
 use crate::{
     Canaries,
     canary::CANARY,
-    case::{UNKNOWN_SETTING, Verdict, ensure, equal, fail, refused_setting, skip},
+    case::{UNKNOWN_SETTING, Verdict, ensure, fail, refused_setting, skip},
 };
 
-/// Number of random bytes that one call requests from the seal.
-const RANDOM_BYTES: usize = 64;
 /// Maximum total time for a seal to wrap and unwrap a secret.
 const PAIR_TIME_MAX: Duration = Duration::from_secs(2);
 
 pub(super) async fn run(suite: &mut Suite<'_>) {
     suite.case("K12", "wrap and unwrap together take less than two seconds", latency).await;
     suite.case("K13", "the error for an unknown setting names the setting", unknown_setting).await;
-    suite.case("K14", "random returns different bytes each time, or is unsupported", random).await;
     suite.case("K11", "files and variables without a grant are not read", ungranted).await;
     suite.case("K10", "blobs, errors and log lines contain no secrets", secrets).await;
 }
@@ -34,22 +31,6 @@ async fn latency(cx: &Context<'_>) -> Verdict {
         slowest = slowest.max(start.elapsed());
     }
     ensure(slowest < PAIR_TIME_MAX, || format!("a wrap and an unwrap took {slowest:?}"))
-}
-
-async fn random(cx: &Context<'_>) -> Verdict {
-    let first = match cx.seal.random(op(), RANDOM_BYTES).await {
-        Err(error) if error.kind == ErrorKind::Unsupported => {
-            return skip("the seal has no random number generator");
-        }
-        result => result?,
-    };
-    equal("the length", first.expose().len(), RANDOM_BYTES)?;
-    let second = cx.seal.random(op(), RANDOM_BYTES).await?;
-    // A seal may have filled only a part of its buffer.
-    let mut parts = first.expose().chunks(8).zip(second.expose().chunks(8));
-    ensure(parts.all(|(first, second)| first != second), || {
-        "two calls return the same bytes".into()
-    })
 }
 
 async fn unknown_setting(cx: &Context<'_>) -> Verdict {

@@ -1,13 +1,11 @@
 //! Storage conformance cases `U`: calls that need an undeclared capability return `unsupported`.
 
-use std::time::Duration;
-
 use bytes::Bytes;
 use plugin_api::{Check, ErrorKind, Write};
 
 use crate::{
     case::{Verdict, equal, refused, skip},
-    storage::{Context, Suite, op},
+    storage::{Context, Suite},
 };
 
 pub(super) async fn run(suite: &mut Suite<'_>) {
@@ -15,7 +13,6 @@ pub(super) async fn run(suite: &mut Suite<'_>) {
         .case("U01", "without atomic batches, apply takes one write and refuses two", single)
         .await;
     suite.case("U02", "without checks, apply with checks is unsupported", checks).await;
-    suite.case("U04", "without changes, changes is unsupported", changes).await;
     suite.case("U05", "cluster management exists only if it is declared", clustered).await;
 }
 
@@ -41,14 +38,6 @@ async fn checks(cx: &Context<'_>) -> Verdict {
     let result = cx.apply(&checks, &[cx.write("k", "v")]).await;
     refused("apply with checks", result, ErrorKind::Unsupported)?;
     equal("the data after a refused write", cx.get("k").await?, None)
-}
-
-async fn changes(cx: &Context<'_>) -> Verdict {
-    if cx.caps.changes {
-        return skip("changes is declared");
-    }
-    let result = cx.storage.changes(op(), None, Duration::ZERO).await;
-    refused("changes", result, ErrorKind::Unsupported)
 }
 
 async fn clustered(cx: &Context<'_>) -> Verdict {

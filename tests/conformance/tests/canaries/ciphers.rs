@@ -52,10 +52,6 @@ enum Fault {
     ShowsKey,
     /// An error contains the secret.
     QuotesSecret,
-    /// Only the first 32 random bytes are random.
-    FillsOneBlock,
-    /// The random bytes of each instance have the same seed.
-    SeedsRandomBytes,
 }
 
 /// The state of the key, which all processes share.
@@ -186,16 +182,6 @@ impl Seal for Cipher {
             _ => Err(Error::new(ErrorKind::Corrupt, "wrong tag")),
         }
     }
-
-    async fn random(&self, _op: Op, length: usize) -> Result<Secret<Vec<u8>>> {
-        let is_seeded = self.has(Fault::SeedsRandomBytes);
-        let source = if is_seeded { &self.counter } else { &self.process.key.entropy };
-        let blocks = if self.has(Fault::FillsOneBlock) { 1 } else { length.div_ceil(32) };
-        let block = |_| sha256(&source.fetch_add(1, SeqCst).to_be_bytes());
-        let mut bytes: Vec<u8> = (0..blocks).flat_map(block).collect();
-        bytes.resize(length, 0);
-        Ok(Secret::new(bytes))
-    }
 }
 
 #[async_trait]
@@ -324,9 +310,7 @@ async fn faults_of_ciphers_are_found() {
         (Fault::OnlyEncodes, "K10", "the blob contains the plaintext"),
         (Fault::ShowsKey, "K10", "the status contains secret 0"),
         (Fault::QuotesSecret, "K10", "of wrap contains a value"),
-        (Fault::FillsOneBlock, "K14", "the same bytes"),
         (Fault::CountsPerInstance, "K18", "instances repeat a nonce"),
-        (Fault::SeedsRandomBytes, "K18", "the same random bytes"),
         (Fault::CountsPerProcess, "K19", "processes repeat a nonce"),
         (Fault::HasKeyPerProcess, "K19", "of another process cannot be decrypted"),
         (Fault::CachesKeyId, "K20", "of the running instance"),

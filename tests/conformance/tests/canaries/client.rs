@@ -6,8 +6,8 @@ use std::{collections::VecDeque, io, time::Duration};
 use async_trait::async_trait;
 use parking_lot::Mutex;
 use plugin_api::{
-    Capabilities, Changes, Check, Entry, Error, ErrorKind, HaLock, Op, Page, Result, Storage,
-    Version, Write, key,
+    Capabilities, Check, Entry, Error, ErrorKind, HaLock, Op, Page, Result, Storage, Version,
+    Write, key,
 };
 use serde_json::{Value, json};
 use tokio::{
@@ -156,9 +156,7 @@ async fn exchange(stream: &mut BufReader<TcpStream>, request: &Value) -> io::Res
 #[async_trait]
 impl Storage for Client {
     fn capabilities(&self) -> Capabilities {
-        let mut capabilities = CAPABILITIES;
-        capabilities.changes = true;
-        capabilities
+        CAPABILITIES
     }
 
     async fn get(&self, op: Op, key: &str) -> Result<Option<Entry>> {
@@ -199,13 +197,6 @@ impl Storage for Client {
 
     async fn health(&self, op: Op) -> Result<()> {
         self.get(op, "health").await.map(drop)
-    }
-
-    async fn changes(&self, op: Op, cursor: Option<&str>, wait: Duration) -> Result<Changes> {
-        let request = json!({ "changes": [cursor, wait.as_millis() as u64] });
-        let reply = self.read(op, request).await?;
-        let cursor = reply[0].as_str().unwrap_or_default().to_owned();
-        Ok(Changes { cursor, keys: wire::texts(&reply[1]), overflow: reply[2] == true })
     }
 }
 

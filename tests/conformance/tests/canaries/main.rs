@@ -147,7 +147,7 @@ async fn check_seal(fault: SealFault, id: &str, words: &str) {
 async fn correct_storages_pass() {
     let report = storage::run(&Store::new(CAPABILITIES, None), &options(&[])).await;
     let network: Vec<String> = (1..=23).map(|number| format!("F{number:02}")).collect();
-    let other = ["G01", "G02", "G03", "G04", "G05", "U01", "U02", "Y01", "Y06"];
+    let other = ["U01", "U02", "Y01", "Y06"];
     assert_conforms(&report, &network.iter().map(String::as_str).chain(other).collect::<Vec<_>>());
     let simple = Store::new(Capabilities::basic(), None);
     let report = storage::run(&simple, &options(&["B", "U", "V"])).await;
@@ -163,7 +163,7 @@ async fn a_correct_provider_with_a_network_passes() {
     // These cases need restarts, TLS, HTTP, settings, a clock, or fewer capabilities.
     assert_conforms(
         &report,
-        &["D04", "D05", "F07", "F21", "F22", "F23", "U01", "U02", "U04", "Y01", "Y06"],
+        &["D04", "D05", "F07", "F21", "F22", "F23", "U01", "U02", "Y01", "Y06"],
     );
     let report = ha_lock::run(&RemoteFactory::start(None, None).await, &options(&[])).await;
     assert_conforms(&report, &["H11", "H12", "H17", "H22"]);
@@ -229,7 +229,6 @@ async fn storages_with_several_commands_are_found() {
         check_steps(StepFault::LeavesTransactionsOpen, "F15", "1 of 2 writes are stored (timeout"),
         check_steps(StepFault::JoinsRunningReads, "F16", "after an acknowledged write"),
         check_steps(StepFault::TakesCutsForAbsence, "F17", "a value with a cut answer"),
-        check_steps(StepFault::NumbersChangesEarly, "G05", "not reported"),
     );
 }
 
@@ -295,7 +294,6 @@ async fn faults_of_network_clients_are_found() {
         check_client(ClientFault::IgnoresDeadlines, "H09", "hangs"),
         check_client(ClientFault::LeaksSecrets, "F06", "repeats the password"),
         check_client(ClientFault::LeaksSecrets, "Y05", "contains a value"),
-        check_service(ServiceFault::LosesChanges, "G03", "not reported"),
         check_service(ServiceFault::ReleasesWithConnection, "H10", "before the granted time"),
     );
 }

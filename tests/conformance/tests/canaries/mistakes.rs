@@ -13,8 +13,7 @@ use async_trait::async_trait;
 use conformance::{Network, storage};
 use parking_lot::Mutex;
 use plugin_api::{
-    Capabilities, Changes, Check, Entry, Error, ErrorKind, Op, Page, Result, Storage, Version,
-    Write,
+    Capabilities, Check, Entry, Error, ErrorKind, Op, Page, Result, Storage, Version, Write,
 };
 use tokio::time::sleep;
 
@@ -57,10 +56,6 @@ enum Mistake {
     KeepsOneCheckPerKey,
     SkipsBatchesWithoutWrites,
     DeletesDespiteConflict,
-    ReportsOneKeyPerBatch,
-    WaitsTooLong,
-    /// A new instance reports changes from now on, whatever the cursor is.
-    ForgetsCursors,
     IsAlwaysHealthy,
     StaysUnhealthy,
     TakesOutageForCorruption,
@@ -84,7 +79,6 @@ struct Memory {
     held_checks: Vec<Check>,
     failure: Option<Error>,
     has_written: bool,
-    has_polled: bool,
 }
 
 fn is_deletion(write: &Write) -> bool {
@@ -217,18 +211,6 @@ impl Storage for Mistaken {
         }
     }
 
-    async fn changes(&self, op: Op, cursor: Option<&str>, wait: Duration) -> Result<Changes> {
-        let has_polled = std::mem::replace(&mut self.memory.lock().has_polled, true);
-        let cursor = cursor.filter(|_| has_polled || self.mistake != Mistake::ForgetsCursors);
-        let mut changes = self.client.changes(op, cursor, wait).await?;
-        match self.mistake {
-            Mistake::ReportsOneKeyPerBatch => changes.keys.truncate(1),
-            Mistake::WaitsTooLong => sleep(wait * 4).await,
-            _ => (),
-        }
-        Ok(changes)
-    }
-
     async fn health(&self, op: Op) -> Result<()> {
         match (self.mistake, self.client.health(op).await) {
             (Mistake::IsAlwaysHealthy, _) => Ok(()),
@@ -324,9 +306,6 @@ async fn wrong_results_are_found() {
         check(Mistake::DeletesLast, "B02", "kept: got None"),
         check(Mistake::RefusesMissingKeys, "S02", "no such key"),
         check(Mistake::OmitsVersionsOfDeletions, "V01", "a deletion"),
-        check(Mistake::ReportsOneKeyPerBatch, "G01", "not reported"),
-        check(Mistake::WaitsTooLong, "G04", "a call with a wait"),
-        check(Mistake::ForgetsCursors, "G02", "not reported"),
         check(Mistake::ReloadsOnlySmallValues, "D03", "\"large\" is missing"),
         check(Mistake::HashesOnlyTheStart, "V03", "differ in byte"),
         check(Mistake::KeepsFileLock, "D03", "the data is locked"),

@@ -1,15 +1,12 @@
-//! The TCP service that `client.rs` calls: a storage and locks in memory, with a change log and a
-//! password.
+//! The TCP service that `client.rs` calls: a storage and locks in memory, with a password.
 
 use std::{sync::Arc, time::Duration};
 
-use parking_lot::Mutex;
-use plugin_api::{Error, ErrorKind, HaLock, Op, Result, Storage, Write};
+use plugin_api::{Error, ErrorKind, HaLock, Op, Result, Storage};
 use serde_json::{Value, json};
 use tokio::{
     io::{AsyncBufReadExt, AsyncWriteExt, BufReader},
     net::{TcpListener, TcpStream},
-    time::{Instant, sleep},
 };
 
 use crate::{
@@ -19,12 +16,9 @@ use crate::{
 };
 
 pub(crate) const PASSWORD: &str = "open sesame";
-/// Maximum number of changes in the test service's change log.
-const CHANGES_MAX: usize = 1_500;
 
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(crate) enum ServiceFault {
-    LosesChanges,
     /// Deliberate bug: a closed connection releases the locks that were acquired over it.
     ReleasesWithConnection,
 }
@@ -37,9 +31,6 @@ pub(crate) struct Service {
 struct State {
     store: Store,
     locks: Locks,
-    /// Change log of the test storage service: the sequence number of its first key, and the
-    /// changed keys.
-    changed: Mutex<(usize, Vec<String>)>,
     fault: Option<ServiceFault>,
 }
 
@@ -48,7 +39,7 @@ impl Service {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let address = listener.local_addr().unwrap().to_string();
         let (store, locks) = (Store::new(CAPABILITIES, None), Locks::new(None));
-        let state = Arc::new(State { store, locks, changed: Mutex::default(), fault });
+        let state = Arc::new(State { store, locks, fault });
         tokio::spawn(async move {
             while let Ok((stream, _)) = listener.accept().await {
                 let state = state.clone();
@@ -131,7 +122,6 @@ impl State {
                 Ok(json!([page.keys, page.more]))
             }
             "apply" => self.apply(arguments).await,
-            "changes" => Ok(self.changes(argument(0).as_str(), time(argument(1))).await),
             "acquire" => {
                 let (ttl, op) = (time(argument(2)), Op::within(time(argument(3))));
                 self.locks.acquire(op, &first, &second, ttl).await.map(granted)
@@ -141,11 +131,6 @@ impl State {
             }
             "holder" => Ok(json!(self.locks.holder(&first))),
             "expire" => Ok(json!(self.locks.expire(&first, time(argument(2))))),
-            "reserve" => {
-                let mut changed = self.changed.lock();
-                changed.1.push(String::new());
-                Ok(json!(changed.1.len() - 1))
-            }
             _ => self.locks.release(op(), &first, &second).await.map(|()| Value::Null),
         }
     }
@@ -153,36 +138,6 @@ impl State {
     async fn apply(&self, batch: &Value) -> Result<Value> {
         let (checks, writes) = wire::parse_batch(batch);
         let versions = self.store.apply(op(), &checks, &writes).await?;
-        if let (Some(place), [write]) = (batch[2].as_u64(), writes.as_slice()) {
-            self.changed.lock().1[place as usize] = write.key().to_owned();
-        } else if self.fault != Some(ServiceFault::LosesChanges) {
-            let mut changed = self.changed.lock();
-            changed.1.extend(writes.iter().map(Write::key).map(str::to_owned));
-            let surplus = changed.1.len().saturating_sub(CHANGES_MAX);
-            changed.1.drain(..surplus);
-            changed.0 += surplus;
-        }
         Ok(versions.iter().map(|version| json!(version.as_bytes())).collect())
-    }
-
-    async fn changes(&self, cursor: Option<&str>, wait: Duration) -> Value {
-        let end = Instant::now() + wait;
-        loop {
-            let (keys, next, overflow) = {
-                let changed = self.changed.lock();
-                let next = changed.0 + changed.1.len();
-                let from = cursor.map_or(next, |cursor| cursor.parse().unwrap_or(0));
-                let keys = changed.1.iter().skip(from.saturating_sub(changed.0));
-                (
-                    keys.filter(|key| !key.is_empty()).cloned().collect::<Vec<_>>(),
-                    next,
-                    from < changed.0,
-                )
-            };
-            if !keys.is_empty() || overflow || Instant::now() >= end {
-                return json!([next.to_string(), keys, overflow]);
-            }
-            sleep(Duration::from_millis(2)).await;
-        }
     }
 }

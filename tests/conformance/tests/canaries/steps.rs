@@ -6,12 +6,11 @@ use async_trait::async_trait;
 use futures_util::future::{BoxFuture, FutureExt, Shared};
 use parking_lot::Mutex;
 use plugin_api::{
-    Capabilities, Changes, Check, Entry, ErrorKind, HaLock, Op, Page, Result, Storage, Version,
-    Write,
+    Capabilities, Check, Entry, ErrorKind, HaLock, Op, Page, Result, Storage, Version, Write,
 };
 use serde_json::json;
 
-use crate::{client::Client, wire};
+use crate::client::Client;
 
 /// Number of writes that [`StepFault::SplitsLargeBatches`] sends at once.
 const PART_WRITES: usize = 500;
@@ -34,8 +33,6 @@ pub(crate) enum StepFault {
     JoinsRunningReads,
     /// A batch that times out leaves its first writes in a transaction, which the next one commits.
     LeavesTransactionsOpen,
-    /// A write gets its place in the log of changes before it commits.
-    NumbersChangesEarly,
     /// A read whose answer is cut off reports that the key is missing.
     TakesCutsForAbsence,
     /// A renewal reads the owner, and then sets the expiry.
@@ -159,18 +156,8 @@ impl Storage for Stepwise {
                 Ok(versions)
             }
             (StepFault::LeavesTransactionsOpen, _) => self.transact(op, checks, writes).await,
-            (StepFault::NumbersChangesEarly, _) => {
-                let place = client.send(op, &json!({ "reserve": [] })).await?;
-                let batch = wire::batch(checks, writes);
-                let request = json!({ "apply": [batch[0], batch[1], place] });
-                Ok(wire::versions(&client.send(op, &request).await?))
-            }
             _ => client.apply(op, checks, writes).await,
         }
-    }
-
-    async fn changes(&self, op: Op, cursor: Option<&str>, wait: Duration) -> Result<Changes> {
-        self.client.changes(op, cursor, wait).await
     }
 }
 

@@ -4,10 +4,10 @@
 use std::time::Duration;
 
 use plugin_api::{
-    Blob, Bytes, Capabilities, Changes, Entry, Error, ErrorKind, Page, Result, SealStatus,
+    Blob, Bytes, Capabilities, Entry, Error, ErrorKind, Page, Result, SealStatus,
     abi::{
-        self, SrAnswer, SrApplied, SrBlob, SrChanges, SrGranted, SrOpened, SrPage, SrSealStatus,
-        SrSecret, SrValue,
+        self, SrAnswer, SrApplied, SrBlob, SrGranted, SrOpened, SrPage, SrSealStatus, SrSecret,
+        SrValue,
     },
     key::KEY_BYTES_MAX,
 };
@@ -60,7 +60,7 @@ unsafe fn output_of(
     unsafe {
         Ok(match call {
             NativeCall::Open { .. } | NativeCall::OpenObject { .. } => {
-                Output::Opened(open_result(library, &out(answer)?)?)
+                Output::Opened(open_result(library, &out(answer)?))
             }
             NativeCall::Get { .. } => {
                 let value: SrValue = out(answer)?;
@@ -81,7 +81,6 @@ unsafe fn output_of(
                 let applied: SrApplied = out(answer)?;
                 Output::Applied(packed::versions(slice(applied.packed)?, applied.count, writes)?)
             }
-            NativeCall::Changes { .. } => Output::Changes(changes_of(&out(answer)?)?),
             NativeCall::Acquire { ttl_ms, .. } | NativeCall::Renew { ttl_ms, .. } => {
                 Output::Granted(granted_time(&out(answer)?, *ttl_ms)?)
             }
@@ -92,28 +91,12 @@ unsafe fn output_of(
                 Output::Status(SealStatus { healthy: status.healthy != 0, key_id, detail })
             }
             NativeCall::Wrap { .. } => Output::Wrapped(blob_of(&out(answer)?)?),
-            NativeCall::Unwrap { .. } | NativeCall::Random { .. } => {
+            NativeCall::Unwrap { .. } => {
                 let secret: SrSecret = out(answer)?;
                 Output::Secret(check::secret(slice(secret.bytes)?.to_vec())?)
             }
             NativeCall::Close | NativeCall::Health | NativeCall::Release { .. } => Output::Nothing,
         })
-    }
-}
-
-/// Copies and validates the list of changed keys that a native storage plugin returned.
-///
-/// # Safety
-///
-/// The pointers in `raw` are valid during this function.
-unsafe fn changes_of(raw: &SrChanges) -> Result<Changes> {
-    // SAFETY: the caller's promise.
-    unsafe {
-        let cursor = text("cursor", slice(raw.cursor)?)?;
-        let keys = packed::unpack(slice(raw.packed)?, raw.count)?;
-        let changes = Changes { cursor, keys, overflow: raw.overflow != 0 };
-        check::changes(&changes)?;
-        Ok(changes)
     }
 }
 
@@ -174,21 +157,14 @@ unsafe fn out<T: Copy>(answer: &SrAnswer) -> Result<T> {
     unsafe { read(answer.out.cast::<T>()) }.ok_or_else(|| violation("an answer has no content"))
 }
 
-/// Takes over the instance that a plugin has opened, and validates its capabilities.
-fn open_result(library: &'static Library, opened: &SrOpened) -> Result<OpenResult> {
-    // Created first, so that the instance is closed if the answer is invalid.
-    let instance = Instance::new(library, Handle(opened.handle));
-    let capabilities = capabilities_of(opened);
-
-    let storage = library.tables.get().and_then(|tables| tables.storage.as_ref());
-    let has_changes = storage.is_some_and(|table| table.changes.is_some());
-    ensure(
-        has_changes || !capabilities.changes,
-        "it claims a capability and has no function for it",
-    )?;
-
-    let renews_in_any_order = opened.caps & abi::CAP_RENEWS_IN_ANY_ORDER != 0;
-    Ok(OpenResult { instance, interfaces: opened.interfaces, capabilities, renews_in_any_order })
+/// Takes over the instance that a plugin has opened.
+fn open_result(library: &'static Library, opened: &SrOpened) -> OpenResult {
+    OpenResult {
+        instance: Instance::new(library, Handle(opened.handle)),
+        interfaces: opened.interfaces,
+        capabilities: capabilities_of(opened),
+        renews_in_any_order: opened.caps & abi::CAP_RENEWS_IN_ANY_ORDER != 0,
+    }
 }
 
 /// Converts the limits and flags that a plugin reports. A `max_batch_bytes` of 0 means no limit,
@@ -203,7 +179,6 @@ fn capabilities_of(opened: &SrOpened) -> Capabilities {
         .with_batches(batch_ops, size(batch_bytes))
         .with_entry_limits(key_bytes, size(opened.max_value_bytes));
     capabilities.checks = opened.caps & abi::CAP_CHECKS != 0;
-    capabilities.changes = opened.caps & abi::CAP_CHANGES != 0;
     capabilities
 }
 

@@ -27,7 +27,6 @@ pub(super) struct Arguments {
     pub(super) settings: Vec<SrSetting>,
     pub(super) batch: SrBatch,
     pub(super) blob: Option<SrBlob>,
-    pub(super) cursor: Option<SrBytes>,
     /// The arrays that `batch` points to.
     _checks: Vec<SrCheck>,
     _writes: Vec<SrWrite>,
@@ -45,15 +44,11 @@ impl Arguments {
         let mut settings = Vec::new();
         let mut checks = Vec::new();
         let mut writes = Vec::new();
-        let mut cursor = None;
         let mut blob = None;
 
         // The pointers lead to heap memory, so they stay valid when `call` and the vectors move.
         match &call {
             NativeCall::Open { settings: pairs } => settings.extend(pairs.iter().map(setting_of)),
-            NativeCall::Changes { cursor: text, .. } => {
-                cursor = text.as_ref().map(|text| bytes_of(text.as_bytes()));
-            }
             NativeCall::Unwrap { blob: wrapped, .. } => blob = Some(blob_of(wrapped)),
             NativeCall::Apply { checks: all_checks, writes: all_writes } => {
                 checks.extend(all_checks.iter().map(check_of));
@@ -80,7 +75,6 @@ impl Arguments {
             settings,
             batch,
             blob,
-            cursor,
             _checks: checks,
             _writes: writes,
         }

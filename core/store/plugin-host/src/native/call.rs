@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use plugin_api::{
-    Blob, Capabilities, Changes, Check, Entry, Page, SealStatus, Secret, Version, Write,
+    Blob, Capabilities, Check, Entry, Page, SealStatus, Secret, Version, Write,
     channel::RemoteBackend,
 };
 use storage::is_lock_entry;
@@ -21,7 +21,6 @@ pub(super) enum NativeCall {
     Get { key: String },
     List { prefix: String, after: String, limit: usize },
     Apply { checks: Vec<Check>, writes: Vec<Write> },
-    Changes { cursor: Option<String>, wait_ms: u64 },
     Health,
     Acquire { key: String, owner: String, ttl_ms: u64 },
     Renew { key: String, owner: String, ttl_ms: u64 },
@@ -29,7 +28,6 @@ pub(super) enum NativeCall {
     Status,
     Wrap { plaintext: Secret<Vec<u8>>, aad: Vec<u8> },
     Unwrap { blob: Blob, aad: Vec<u8> },
-    Random { length: u64 },
 }
 
 /// The result of a successful call to a native plugin.
@@ -40,7 +38,6 @@ pub(super) enum Output {
     Page(Page),
     /// The new versions of the written storage keys.
     Applied(Vec<Version>),
-    Changes(Changes),
     /// For how long the HA lock excludes all other owners; `None` if the owner does not hold it.
     Granted(Option<Duration>),
     Status(SealStatus),
@@ -86,7 +83,6 @@ impl NativeCall {
             Self::Get { .. } => "get",
             Self::List { .. } => "list",
             Self::Apply { .. } => "apply",
-            Self::Changes { .. } => "changes",
             Self::Health => "health",
             Self::Acquire { .. } => "acquire",
             Self::Renew { .. } => "renew",
@@ -94,7 +90,6 @@ impl NativeCall {
             Self::Status => "status",
             Self::Wrap { .. } => "wrap",
             Self::Unwrap { .. } => "unwrap",
-            Self::Random { .. } => "random",
         }
     }
 }

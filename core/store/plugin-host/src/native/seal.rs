@@ -3,27 +3,14 @@
 use async_trait::async_trait;
 use plugin_api::{Blob, Error, ErrorKind, Op, Result, Seal, SealStatus, Secret};
 
-use crate::{
-    check::ensure,
-    native::{
-        call::{NativeCall, Output},
-        instance::Instance,
-        storage::unexpected,
-    },
+use crate::native::{
+    call::{NativeCall, Output},
+    instance::Instance,
+    storage::unexpected,
 };
 
 /// The largest secret that a seal wraps, in bytes. The server builds envelopes for larger data.
 const PLAINTEXT_BYTES_MAX: usize = 64 << 10;
-
-impl Instance {
-    /// Calls `unwrap` or `random` of the plugin's seal.
-    async fn secret(&self, op: Op, call: NativeCall) -> Result<Secret<Vec<u8>>> {
-        match self.call(op, call).await? {
-            Output::Secret(secret) => Ok(secret),
-            _ => Err(unexpected()),
-        }
-    }
-}
 
 #[async_trait]
 impl Seal for Instance {
@@ -50,12 +37,10 @@ impl Seal for Instance {
     }
 
     async fn unwrap(&self, op: Op, blob: &Blob, aad: &[u8]) -> Result<Secret<Vec<u8>>> {
-        self.secret(op, NativeCall::Unwrap { blob: blob.clone(), aad: aad.to_vec() }).await
-    }
-
-    async fn random(&self, op: Op, length: usize) -> Result<Secret<Vec<u8>>> {
-        let secret = self.secret(op, NativeCall::Random { length: length as u64 }).await?;
-        ensure(secret.expose().len() == length, "it returned a wrong number of random bytes")?;
-        Ok(secret)
+        let call = NativeCall::Unwrap { blob: blob.clone(), aad: aad.to_vec() };
+        match self.call(op, call).await? {
+            Output::Secret(secret) => Ok(secret),
+            _ => Err(unexpected()),
+        }
     }
 }

@@ -5,8 +5,7 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use plugin_api::{
-    Capabilities, Changes, Check, Entry, Error, ErrorKind, Op, Page, Result, Storage, Version,
-    Write, key,
+    Capabilities, Check, Entry, Error, ErrorKind, Op, Page, Result, Storage, Version, Write, key,
 };
 
 use crate::{
@@ -59,19 +58,6 @@ impl Storage for NativeStorage {
         let call = NativeCall::Apply { checks: checks.to_vec(), writes: writes.to_vec() };
         match self.instance.call(op, call).await? {
             Output::Applied(versions) => Ok(versions),
-            _ => Err(unexpected()),
-        }
-    }
-
-    async fn changes(&self, op: Op, cursor: Option<&str>, wait: Duration) -> Result<Changes> {
-        if !self.capabilities.changes {
-            return Err(Error::unsupported("changes"));
-        }
-
-        let call =
-            NativeCall::Changes { cursor: cursor.map(str::to_owned), wait_ms: milliseconds(wait) };
-        match self.instance.call(op, call).await? {
-            Output::Changes(changes) => Ok(changes),
             _ => Err(unexpected()),
         }
     }

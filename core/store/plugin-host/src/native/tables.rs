@@ -197,10 +197,6 @@ impl Tables {
             NativeCall::Apply { .. } => {
                 call!(storage, apply, handle, &raw const arguments.batch, context)
             }
-            NativeCall::Changes { wait_ms, .. } => {
-                let cursor = pointer(arguments.cursor.as_ref());
-                call!(storage, changes, handle, cursor, *wait_ms, context)
-            }
             NativeCall::Health => call!(storage, health, handle, context),
 
             NativeCall::Acquire { key, owner, ttl_ms } => {
@@ -221,7 +217,6 @@ impl Tables {
                 let blob = pointer(arguments.blob.as_ref());
                 call!(seal, unwrap, handle, blob, bytes_of(aad), context)
             }
-            NativeCall::Random { length } => call!(seal, random, handle, *length, context),
         }
     }
 }

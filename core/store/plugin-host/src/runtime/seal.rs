@@ -23,7 +23,6 @@ pub(super) struct MeasuredSeal {
     status: Arc<OperationMetrics>,
     wrap: Arc<OperationMetrics>,
     unwrap: Arc<OperationMetrics>,
-    random: Arc<OperationMetrics>,
 }
 
 impl MeasuredSeal {
@@ -33,7 +32,6 @@ impl MeasuredSeal {
             status: metrics.operation("status", Access::Reads),
             wrap: metrics.operation("wrap", Access::Reads),
             unwrap: metrics.operation("unwrap", Access::Unwraps),
-            random: metrics.operation("random", Access::Reads),
         }
     }
 }
@@ -53,10 +51,5 @@ impl Seal for MeasuredSeal {
     async fn unwrap(&self, op: Op, blob: &Blob, aad: &[u8]) -> Result<Secret<Vec<u8>>> {
         let timer = self.unwrap.start(op);
         timer.end(self.seal.unwrap(op, blob, aad).await)
-    }
-
-    async fn random(&self, op: Op, length: usize) -> Result<Secret<Vec<u8>>> {
-        let timer = self.random.start(op);
-        timer.end(self.seal.random(op, length).await)
     }
 }

@@ -1,12 +1,11 @@
 //! A storage whose plugin can be replaced while the server runs. All calls are measured.
 
-use std::{sync::Arc, time::Duration};
+use std::sync::Arc;
 
 use async_trait::async_trait;
 use parking_lot::Mutex;
 use plugin_api::{
-    Capabilities, Changes, Check, ClusteredStorage, Entry, Op, Page, Result, Storage, Version,
-    Write,
+    Capabilities, Check, ClusteredStorage, Entry, Op, Page, Result, Storage, Version, Write,
 };
 
 use crate::runtime::{
@@ -40,7 +39,6 @@ pub(super) struct ReloadableStorage {
     put: Arc<OperationMetrics>,
     delete: Arc<OperationMetrics>,
     apply: Arc<OperationMetrics>,
-    changes: Arc<OperationMetrics>,
     health: Arc<OperationMetrics>,
 }
 
@@ -64,7 +62,6 @@ impl ReloadableStorage {
             put: metrics.operation("put", Access::Writes),
             delete: metrics.operation("delete", Access::Writes),
             apply: metrics.operation("apply", Access::Writes),
-            changes: metrics.operation("changes", Access::Reads),
             health: metrics.operation("health", Access::Reads),
         }
     }
@@ -109,12 +106,6 @@ impl Storage for ReloadableStorage {
             self.seen.lock().record_writes(writes, &applied);
         }
         applied
-    }
-
-    async fn changes(&self, op: Op, cursor: Option<&str>, wait: Duration) -> Result<Changes> {
-        let current = self.slot.current(op).await?;
-        let timer = self.changes.start(op);
-        timer.end(current.plugin.changes(op, cursor, wait).await)
     }
 
     async fn health(&self, op: Op) -> Result<()> {

@@ -9,7 +9,6 @@ wasmtime::component::bindgen!({
             export strongroom:plugin/provider@0.2.0;
             export strongroom:plugin/provider-extras@0.2.0;
             export strongroom:plugin/storage@0.2.0;
-            export strongroom:plugin/storage-changes@0.2.0;
             export strongroom:plugin/ha-lock@0.2.0;
             export strongroom:plugin/seal@0.2.0;
         }
@@ -20,8 +19,6 @@ wasmtime::component::bindgen!({
 });
 
 pub(crate) use self::{
-    exports::strongroom::plugin::{
-        ha_lock, provider, provider_extras, seal, storage, storage_changes,
-    },
+    exports::strongroom::plugin::{ha_lock, provider, provider_extras, seal, storage},
     strongroom::plugin::{clock, log, metrics, random, types},
 };

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use plugin_api::{
-    Account, Blob, Capabilities, Changes, Check, Entry, Error, ErrorKind, Page, Result, SealStatus,
+    Account, Blob, Capabilities, Check, Entry, Error, ErrorKind, Page, Result, SealStatus,
     Settings, Version, Write, key,
 };
 
@@ -16,7 +16,7 @@ use crate::{
     check::{self, ensure, violation},
     wasm::bindings::{
         provider_extras::{DatabaseUser, ServiceAccount},
-        seal, storage, storage_changes, types,
+        seal, storage, types,
     },
 };
 
@@ -106,7 +106,6 @@ pub(crate) fn capabilities(caps: types::Capabilities) -> Result<Capabilities> {
         .with_batches(caps.max_batch_ops as usize, caps.max_batch_bytes as usize)
         .with_entry_limits(max_key_bytes, caps.max_value_bytes as usize);
     answer.checks = caps.checks;
-    answer.changes = caps.changes;
     Ok(answer)
 }
 
@@ -133,13 +132,6 @@ pub(crate) fn page(page: storage::Page, prefix: &str, after: &str, limit: usize)
     let page = Page { keys: page.keys, more: page.more };
     check::page(&page, prefix, after, limit)?;
     Ok(page)
-}
-
-pub(crate) fn changes(changes: storage_changes::Changes) -> Result<Changes> {
-    let cursor = check::text("cursor", changes.cursor.as_bytes())?;
-    let changes = Changes { cursor, keys: changes.keys, overflow: changes.overflow };
-    check::changes(&changes)?;
-    Ok(changes)
 }
 
 /// Converts the time for which a WASM plugin has granted an HA lock from milliseconds to a

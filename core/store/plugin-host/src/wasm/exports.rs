@@ -11,7 +11,7 @@ use crate::{
         bindings::{
             ha_lock, provider,
             provider_extras::{self, Existing},
-            seal, storage, storage_changes,
+            seal, storage,
         },
         host_state::HostState,
         instance::{GuestResult, absent},
@@ -33,7 +33,6 @@ pub(crate) struct Indices {
     provider: provider::GuestIndices,
     extras: Option<provider_extras::GuestIndices>,
     storage: Option<storage::GuestIndices>,
-    storage_changes: Option<storage_changes::GuestIndices>,
     ha_lock: Option<ha_lock::GuestIndices>,
     seal: Option<seal::GuestIndices>,
 }
@@ -43,7 +42,6 @@ pub(crate) struct Exports {
     pub(crate) provider: provider::Guest,
     extras: Option<provider_extras::Guest>,
     storage: Option<storage::Guest>,
-    storage_changes: Option<storage_changes::Guest>,
     ha_lock: Option<ha_lock::Guest>,
     seal: Option<seal::Guest>,
 }
@@ -61,7 +59,6 @@ impl Indices {
             provider: provider::GuestIndices::new(linked)?,
             extras: provider_extras::GuestIndices::new(linked).ok(),
             storage: require_if(kind == ProviderKind::Storage, storage::GuestIndices::new(linked))?,
-            storage_changes: storage_changes::GuestIndices::new(linked).ok(),
             ha_lock: require_if(kind == ProviderKind::HaLock, ha_lock::GuestIndices::new(linked))?,
             seal: require_if(kind == ProviderKind::Seal, seal::GuestIndices::new(linked))?,
         })
@@ -72,7 +69,6 @@ impl Indices {
         let provider = self.provider.load(&mut *store, instance)?;
         let extras = self.extras.as_ref().map(|found| found.load(&mut *store, instance));
         let storage = self.storage.as_ref().map(|found| found.load(&mut *store, instance));
-        let changes = self.storage_changes.as_ref().map(|found| found.load(&mut *store, instance));
         let ha_lock = self.ha_lock.as_ref().map(|found| found.load(&mut *store, instance));
         let seal = self.seal.as_ref().map(|found| found.load(&mut *store, instance));
 
@@ -80,7 +76,6 @@ impl Indices {
             provider,
             extras: extras.transpose()?,
             storage: storage.transpose()?,
-            storage_changes: changes.transpose()?,
             ha_lock: ha_lock.transpose()?,
             seal: seal.transpose()?,
         })
@@ -94,10 +89,6 @@ impl Indices {
 
     pub(crate) fn has_storage(&self) -> bool {
         self.storage.is_some()
-    }
-
-    pub(crate) fn has_storage_changes(&self) -> bool {
-        self.storage_changes.is_some()
     }
 
     pub(crate) fn has_ha_lock(&self) -> bool {
@@ -119,10 +110,6 @@ impl Exports {
 
     pub(crate) fn storage(&self) -> wasmtime::Result<&storage::Guest> {
         self.storage.as_ref().ok_or_else(|| absent("storage"))
-    }
-
-    pub(crate) fn storage_changes(&self) -> wasmtime::Result<&storage_changes::Guest> {
-        self.storage_changes.as_ref().ok_or_else(|| absent("storage-changes"))
     }
 
     pub(crate) fn ha_lock(&self) -> wasmtime::Result<&ha_lock::Guest> {

@@ -36,8 +36,6 @@ use crate::wasm::{
 
 /// Idle time after which a WASM instance is closed. The last instance is kept.
 const IDLE_TIMEOUT: Duration = Duration::from_secs(60);
-/// Maximum time for which a long poll may occupy a WASM instance.
-const WAIT_MAX: Duration = Duration::from_secs(1);
 /// Number of calls after which a WASM instance of a shareable provider is replaced.
 const CALLS_MAX: u64 = 100_000;
 /// The longest restart delay of a WASM instance that a call waits for. During a longer one it is
@@ -190,15 +188,6 @@ impl Pool {
                 let what = format!("did not answer within the {left:?} that its caller waited");
                 Err(lost(ErrorKind::Timeout, &what))
             }
-        }
-    }
-
-    /// Returns how long a long poll may wait inside a WASM instance. Meanwhile the instance serves
-    /// no other call, and the pool cannot be closed.
-    pub(crate) fn poll_time(&self) -> Duration {
-        match self.shared.max {
-            1 => Duration::ZERO,
-            _ => WAIT_MAX.min(self.shared.component.limits.call_time / 2),
         }
     }
 

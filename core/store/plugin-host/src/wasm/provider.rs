@@ -113,12 +113,6 @@ impl WasmProvider {
         check::ensure(
             !opened.ha_lock || exports.has_ha_lock(),
             "open returned an HA lock, but the component does not export ha-lock",
-        )?;
-
-        let claims_changes = opened.storage.is_some_and(|claimed| claimed.changes);
-        check::ensure(
-            !claims_changes || exports.has_storage_changes(),
-            "open reported support for changes, but storage-changes is not exported",
         )
     }
 }

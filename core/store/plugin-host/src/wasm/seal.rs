@@ -43,18 +43,4 @@ impl Seal for Pool {
         });
         check::secret(self.call(op, Effect::Read, call).await?)
     }
-
-    async fn random(&self, op: Op, length: usize) -> Result<Secret<Vec<u8>>> {
-        let call = guest_call(move |Instance { store, exports, .. }, op| {
-            let length = convert::number(length);
-            Box::pin(async move { exports.seal()?.call_random(store, op, length).await })
-        });
-
-        let bytes = check::secret(self.call(op, Effect::Read, call).await?)?;
-        check::ensure(
-            bytes.expose().len() == length,
-            "it returned a wrong number of random bytes",
-        )?;
-        Ok(bytes)
-    }
 }

@@ -1,16 +1,11 @@
 //! Implements the storage contract by calling a WASM component. Every answer of the guest is
 //! checked.
 
-use std::{
-    sync::Arc,
-    time::{Duration, Instant},
-};
+use std::sync::Arc;
 
 use async_trait::async_trait;
 use outlined::outlined;
-use plugin_api::{
-    Capabilities, Changes, Check, Entry, Error, Op, Page, Result, Storage, Version, Write,
-};
+use plugin_api::{Capabilities, Check, Entry, Op, Page, Result, Storage, Version, Write};
 use storage::is_lock_entry;
 
 use crate::wasm::{
@@ -19,26 +14,10 @@ use crate::wasm::{
     pool::{Effect, Pool},
 };
 
-/// Minimum time between two polls of a WASM storage plugin for changed keys.
-const POLL_PAUSE: Duration = Duration::from_millis(100);
-
 /// A storage whose provider is a WASM component.
 pub(crate) struct WasmStorage {
     pub(crate) pool: Arc<Pool>,
     pub(crate) capabilities: Capabilities,
-}
-
-impl WasmStorage {
-    /// Asks the WASM plugin once for changed storage keys.
-    async fn poll(&self, op: Op, cursor: Option<String>, wait: Duration) -> Result<Changes> {
-        let call = guest_call(move |Instance { store, exports, .. }, op| {
-            Box::pin(async move {
-                let wait = convert::milliseconds(wait);
-                exports.storage_changes()?.call_poll(store, op, cursor.as_deref(), wait).await
-            })
-        });
-        convert::changes(self.pool.call(op, Effect::Read, call).await?)
-    }
 }
 
 #[async_trait]
@@ -88,33 +67,6 @@ impl Storage for WasmStorage {
         match self.pool.call(op, effect, call).await {
             Ok(versions) => convert::versions(&versions, writes),
             Err(error) => Err(crate::check::batch_error(error, checks.len())),
-        }
-    }
-
-    async fn changes(&self, op: Op, cursor: Option<&str>, wait: Duration) -> Result<Changes> {
-        if !self.capabilities.changes {
-            return Err(Error::unsupported("changes"));
-        }
-
-        // The host repeats short polls, because a long one would occupy an instance. It stops at
-        // nine tenths of the remaining time, so that the result arrives before the deadline.
-        let end = Instant::now() + wait.min(op.remaining() / 10 * 9);
-        let mut cursor = cursor.map(str::to_owned);
-        loop {
-            let poll_start = Instant::now();
-            let left = end.saturating_duration_since(poll_start);
-            let found = self.poll(op, cursor.clone(), left.min(self.pool.poll_time())).await?;
-
-            // The next poll begins `POLL_PAUSE` after the start of this one, but no later than
-            // `end`.
-            let pause = end.saturating_duration_since(Instant::now());
-            let pause = pause.min(POLL_PAUSE.saturating_sub(poll_start.elapsed()));
-            if !found.keys.is_empty() || found.overflow || Instant::now() >= end {
-                return Ok(found);
-            }
-
-            cursor = Some(found.cursor);
-            tokio::time::sleep(pause).await;
         }
     }
 

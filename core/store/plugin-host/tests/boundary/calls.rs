@@ -64,13 +64,6 @@ async fn check_reads(pair: &mut Pair) {
     let limit = pair.values.size();
     let got = pair.same("list", async |it, op| storage(it).list(op, prefix, &after, limit).await);
     assert_eq!(got.await.rounded, limit.min(u32::MAX as usize) as u128);
-
-    // A wait is rounded up to a millisecond. The host may shorten it for a component.
-    let cursor = pair.values.maybe(Values::text);
-    let cursor = cursor.as_deref();
-    let wait = if cursor.is_some() { pair.values.duration() } else { Duration::ZERO };
-    let got = pair.same("changes", async |it, op| storage(it).changes(op, cursor, wait).await);
-    assert!(got.await.rounded < wait.as_nanos() + MILLISECOND.as_nanos(), "{wait:?}");
 }
 
 async fn check_apply(pair: &mut Pair) {
@@ -149,9 +142,6 @@ async fn check_seal(pair: &mut Pair) {
 
     let blob = pair.values.blob();
     pair.same("unwrap", async |it, op| seal(it).unwrap(op, &blob, &aad).await).await;
-
-    let length = pair.values.bytes(1 << 20).len();
-    pair.same("random", async |it, op| seal(it).random(op, length).await).await;
 }
 
 /// Checks that a call with very little time either times out, or gets no more than that time.

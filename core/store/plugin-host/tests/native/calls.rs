@@ -288,8 +288,6 @@ async fn openings() {
         check(&error, kind, words);
     };
     check_open("never", ErrorKind::Timeout, "the plugin tested did not answer open within").await;
-    check_open("claims", ErrorKind::Internal, "it claims a capability and has no function for it")
-        .await;
     check_open("seal", ErrorKind::Internal, "it opened an instance that provides no storage").await;
     good_call(open(&loaded, &[]).await.unwrap().storage.unwrap().as_ref()).await;
 }

@@ -44,16 +44,15 @@ static void unwrap(void *h, const sr_blob *blob, sr_bytes aad, const sr_call *ca
   bytes(blob->ciphertext), bytes(blob->iv), bytes(blob->key_id), bytes(aad), report(call);
 }
 
-static void changes(void *h, const sr_bytes *cursor, uint64_t wait_ms, const sr_call *call) { bytes(*cursor), report(call); }
 static void hold(void *h, sr_bytes key, sr_bytes owner, uint64_t ttl_ms, const sr_call *call) { bytes(key), bytes(owner), report(call); }
 static void release(void *h, sr_bytes key, sr_bytes owner, const sr_call *call) { hold(h, key, owner, 0, call); }
 
-static const sr_storage storage = { .struct_size = sizeof storage, .get = get, .list = list, .apply = apply, .changes = changes };
+static const sr_storage storage = { .struct_size = sizeof storage, .get = get, .list = list, .apply = apply };
 static const sr_ha_lock lock = { .struct_size = sizeof lock, .acquire = hold, .renew = hold, .release = release };
 
 /* Succeeds only with one setting that is not empty. */
 static void open_(const sr_setting *settings, size_t n, const sr_call *call) {
-  sr_opened out = { .struct_size = sizeof out, .interfaces = SR_STORAGE | SR_HA_LOCK | SR_SEAL, .caps = SR_CAP_CHECKS | SR_CAP_CHANGES,
+  sr_opened out = { .struct_size = sizeof out, .interfaces = SR_STORAGE | SR_HA_LOCK | SR_SEAL, .caps = SR_CAP_CHECKS,
                     .max_batch_ops = 10, .max_batch_bytes = 1024, .max_key_bytes = 1024, .max_value_bytes = 1024 };
   array(settings, n);
   if (n > 0) bytes(settings->name), bytes(settings->value);

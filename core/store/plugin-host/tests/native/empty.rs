@@ -29,7 +29,6 @@ async fn empty_arguments_are_null_or_valid() {
     assert_empty("nn", storage.apply(op(), &[Check::Absent("a".into())], &[]).await);
     let has_no_version = Check::VersionIs("a".into(), Version::NONE);
     assert_empty("nv", storage.apply(op(), &[has_no_version], &[]).await);
-    assert_empty("v", storage.changes(op(), Some(""), Duration::ZERO).await);
 
     let lock = opened.ha_lock.unwrap();
     let ttl = Duration::from_secs(1);

@@ -138,7 +138,6 @@ static void list(void *h, sr_bytes prefix, sr_bytes after, uint32_t limit, const
 static void open_(const sr_setting *settings, size_t n, const sr_call *call) {
   if (n > 0 && is(settings->name, "never")) return;
   sr_opened o = { .struct_size = sizeof o, .interfaces = SR_STORAGE, .handle = &left_open, .max_key_bytes = 1024, .max_value_bytes = 1 << 20 };
-  if (n > 0 && is(settings->name, "claims")) o.caps = SR_CAP_CHANGES;
   if (n > 0 && is(settings->name, "seal")) o.interfaces = SR_SEAL;
   if (n > 0 && is(settings->name, "lock")) o.interfaces |= SR_HA_LOCK;
   done(call->op_id, SR_OK, NULL, &o);

@@ -150,13 +150,6 @@ async fn a_write_with_an_unknown_result_is_reported() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn unclaimed() {
-    let storage = bad().await;
-    let error = storage.changes(op(), None, Duration::ZERO).await.unwrap_err();
-    expect(&error, ErrorKind::Unsupported, "changes is not supported");
-}
-
-#[tokio::test(flavor = "multi_thread")]
 async fn floods() {
     let storage = bad().await;
     assert_eq!(storage.get(op(), "log/20000").await.unwrap(), None);

@@ -1,13 +1,10 @@
-//! Conformance of a component that is a storage with checks and changes, and an HA lock.
+//! Conformance of a component that is a storage with checks, and an HA lock.
 
-use std::{
-    sync::Arc,
-    time::{Duration, Instant},
-};
+use std::{sync::Arc, time::Duration};
 
 use async_trait::async_trait;
 use parking_lot::Mutex;
-use plugin_api::{ErrorKind, HaLock, Opened, Result, Storage};
+use plugin_api::{HaLock, Opened, Result, Storage};
 use plugin_host::{LoadedPlugin, PluginSpec, ProviderKind, load};
 
 use crate::fixtures::{component, folder, op, open, spec};
@@ -32,7 +29,7 @@ impl Ledger {
     fn new(kind: ProviderKind) -> Self {
         let folder = tempfile::tempdir().unwrap();
         let loaded = load(&granted(kind, folder.path())).unwrap();
-        assert_eq!(loaded.manifest.kinds, ["storage", "storage-changes", "ha-lock"]);
+        assert_eq!(loaded.manifest.kinds, ["storage", "ha-lock"]);
         Self { loaded, opened: Mutex::new(None), _folder: folder }
     }
 
@@ -110,36 +107,6 @@ async fn conforms_as_a_lock() {
     let report = conformance::ha_lock::all(&Ledger::new(ProviderKind::HaLock)).await;
     println!("{report}");
     report.assert_ok();
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn waiting_for_changes_does_not_block_writes() {
-    let storage = Ledger::new(ProviderKind::Storage).opened().await.unwrap().storage.unwrap();
-    let cursor = storage.changes(op(), None, Duration::ZERO).await.unwrap().cursor;
-    let (begun, wait) = (Instant::now(), Duration::from_secs(8));
-    let poll = tokio::spawn({
-        let storage = storage.clone();
-        async move { storage.changes(op(), Some(&cursor), wait).await }
-    });
-    tokio::time::sleep(Duration::from_millis(100)).await;
-    storage.put(op(), "a/b", "1".into()).await.unwrap();
-    assert_eq!(poll.await.unwrap().unwrap().keys, ["a/b"]);
-    assert!(begun.elapsed() < wait, "the write has not ended the poll before its deadline");
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn waiting_for_changes_may_exceed_the_call_time() {
-    let folder = tempfile::tempdir().unwrap();
-    let mut spec = granted(ProviderKind::Storage, folder.path());
-    spec.limits.call_time = Duration::from_millis(500);
-    let storage = open(&load(&spec).unwrap(), &SETTINGS).await.unwrap().storage.unwrap();
-    let cursor = storage.changes(op(), None, Duration::ZERO).await.unwrap().cursor;
-    let begun = Instant::now();
-    let none = storage.changes(op(), Some(&cursor), Duration::from_millis(1_200)).await.unwrap();
-    assert!(none.keys.is_empty() && !none.overflow, "{none:?}");
-    assert!(begun.elapsed() >= Duration::from_millis(1_200), "{:?}", begun.elapsed());
-    let error = storage.changes(op(), Some("x"), Duration::ZERO).await.unwrap_err();
-    assert_eq!(error.kind, ErrorKind::InvalidArgument);
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -1,4 +1,4 @@
-//! Conformance cases `F12` to `F15` and `G05`: pauses and cuts between the commands of one call. They find a
+//! Conformance cases `F12` to `F15`: pauses and cuts between the commands of one call. They find a
 //! storage that does in several steps what must happen at one instant.
 
 use std::{pin::pin, time::Duration};
@@ -13,13 +13,7 @@ use super::{
 };
 use crate::{
     case::{Verdict, ensure, equal, needs_fault, refused_check},
-    storage::{
-        Context, Suite,
-        changes::{await_changes, current_cursor, open_other_node},
-        largest::deletions,
-        observer::Observer,
-        op, read,
-    },
+    storage::{Context, Suite, largest::deletions, observer::Observer, op, read},
 };
 
 /// Maximum number of commands of one call before which a case pauses.
@@ -38,7 +32,6 @@ pub(super) async fn run(suite: &mut Suite<'_>) {
     suite.case("F13", "a value keeps its version although a call pauses", versions).await;
     suite.case("F14", "the largest batch is atomic although the call pauses", visibility).await;
     suite.case("F15", "a cut or a timeout between commands leaves no partial batch", cuts).await;
-    suite.case("G05", "a write is reported although a later one overtakes it", overtaken).await;
 }
 
 /// A kind of batch that checks the key `claim`.
@@ -266,32 +259,6 @@ async fn cuts(cx: &Context<'_>) -> Verdict {
             if caused.is_none() {
                 break;
             }
-        }
-    }
-    needs_fault(&proxy)
-}
-
-async fn overtaken(cx: &Context<'_>) -> Verdict {
-    let writer = open_other_node(cx).await?;
-    let reader = &cx.storage;
-    let ProxiedStorage { proxy, storage, .. } = proxied(cx).await?;
-    let mut cursor = current_cursor(reader).await?;
-
-    for passed in 0..COMMANDS_MAX {
-        let [slow, fast] = ["slow", "fast"].map(|name| cx.key(&format!("{passed}/{name}")));
-        let overtake = async {
-            writer.put(op(), &fast, Bytes::from("v")).await?;
-            await_changes(cx, reader, &mut cursor, &[fast.clone()].into()).await
-        };
-        let call = storage.put(op(), &slow, Bytes::from("v"));
-        let (result, reported) = proxy.interrupt(passed, PATIENCE, call, overtake).await;
-        result?;
-        let Some(reported) = reported else { break };
-
-        // After an overflow, the fast key is missing too.
-        let reported = reported?;
-        if reported.contains(&fast) && !reported.contains(&slow) {
-            await_changes(cx, reader, &mut cursor, &[slow].into()).await?;
         }
     }
     needs_fault(&proxy)

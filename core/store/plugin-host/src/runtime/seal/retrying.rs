@@ -276,8 +276,4 @@ impl Seal for RetryingSeal {
         let _turn = self.wait_for_turn(op, &instance).await?;
         self.note_login(&instance, instance.seal.unwrap(op, blob, aad).await)
     }
-
-    async fn random(&self, op: Op, length: usize) -> Result<Secret<Vec<u8>>> {
-        self.instance(op).await?.seal.random(op, length).await
-    }
 }

@@ -202,8 +202,4 @@ impl Seal for Toy {
         }
         Ok(Secret::new(stream(&blob.iv, text)))
     }
-
-    async fn random(&self, _op: Op, length: usize) -> Result<Secret<Vec<u8>>> {
-        Ok(Secret::new(random(length.min(1 << 16))?))
-    }
 }
