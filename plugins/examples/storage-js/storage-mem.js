@@ -107,7 +107,6 @@ export const provider = {
       maxBatchOps: BATCH_OPS_MAX,
       maxBatchBytes: BATCH_BYTES_MAX,
       checks: true,
-      changes: false,
       maxKeyBytes: KEY_BYTES_MAX,
       maxValueBytes: VALUE_BYTES_MAX,
       clustered: false,

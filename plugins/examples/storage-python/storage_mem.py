@@ -82,7 +82,7 @@ class Provider(exports.Provider):
             max_batch_ops=BATCH_OPS_MAX,
             max_batch_bytes=BATCH_BYTES_MAX,
             checks=True,
-            changes=False,
+            changes=False,  # Unused, but the WIT record has this field.
             max_key_bytes=KEY_BYTES_MAX,
             max_value_bytes=VALUE_BYTES_MAX,
             clustered=False,

@@ -254,6 +254,7 @@ fn specific_files(kind: ProjectKind, lang: Language) -> &'static [File] {
         ],
         (L::Python, K::Seal) => &[
             ("app.py", template!("python/seal.py")),
+            ("seal_base.py", template!("python/seal_base.py")),
             ("plugin.json", template!("python/seal.json")),
             ("kms.py", template!("python/kms.py")),
         ],
@@ -265,8 +266,10 @@ fn specific_files(kind: ProjectKind, lang: Language) -> &'static [File] {
         (L::JavaScript, K::HaLock) => {
             &[("app.js", template!("js/ha_lock.js")), ("plugin.json", template!("js/ha_lock.json"))]
         }
-        (L::JavaScript, K::Seal) => {
-            &[("app.js", template!("js/seal.js")), ("plugin.json", template!("js/seal.json"))]
-        }
+        (L::JavaScript, K::Seal) => &[
+            ("app.js", template!("js/seal.js")),
+            ("seal_base.js", template!("js/seal_base.js")),
+            ("plugin.json", template!("js/seal.json")),
+        ],
     }
 }

@@ -45,10 +45,9 @@ fn the_sdk_passes_calls_errors_and_log_lines() {
         fs::write(projects.path("p.hcl"), config).unwrap();
         projects.plugin(&format!("test -volatile -config=p.hcl -only={cases} {file}"))
     };
-    test("log", "G,H01,H05,H21,A03").exits(0).prints(&[
+    test("log", "S01,H01,H05,H21,A03").exits(0).prints(&[
         "H21 pass",
-        "G01 pass",
-        "G04 pass",
+        "S01 pass",
         "WARN a line a=\"1\" g.b=\"two words\"",
         "INFO closed log",
         "all delayed calls were cancelled",

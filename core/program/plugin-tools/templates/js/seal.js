@@ -1,6 +1,8 @@
 // An example of a seal with a key from its stanza. Replace the encryption with calls to your KMS.
 // The example uses HMAC-SHA-256 for the key stream and for the authentication tag.
 
+import { sealBase } from "./seal_base.js";
+
 const SECRET_BYTES_MAX = 64 << 10;
 const NONCE_BYTES = 16;
 const TAG_BYTES = 32;
@@ -114,6 +116,8 @@ export const provider = {
 };
 
 export const seal = {
+  ...sealBase,
+
   status() {
     return { healthy: true, keyId: key.id, detail: "" };
   },
@@ -139,10 +143,5 @@ export const seal = {
     const differ = wanted.reduce((bits, byte, at) => bits | (byte ^ blob.ciphertext[end + at]), 0);
     if (differ !== 0) throw failed("corrupt", "the key or the additional data does not match the blob");
     return xorStream(blob.iv, text);
-  },
-
-  // Leave this as it is. The server never calls it, but a component must export it.
-  random() {
-    throw failed("unsupported", "random is not supported by this provider");
   },
 };

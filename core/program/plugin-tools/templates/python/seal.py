@@ -8,8 +8,8 @@ import json
 
 from componentize_py_types import Err
 from http_client import request
+from seal_base import SealBase
 from wit_world.exports import Provider as ProviderExport
-from wit_world.exports import Seal as SealExport
 from wit_world.exports.provider import Opened
 from wit_world.exports.seal import Blob, SealStatus
 from wit_world.imports.types import Error, ErrorKind
@@ -86,7 +86,7 @@ class Provider(ProviderExport):
         pass
 
 
-class Seal(SealExport):
+class Seal(SealBase):
     def status(self, op):
         try:
             return SealStatus(True, str(call_kms("GET", "keys")["latest_version"]), "")
@@ -108,7 +108,3 @@ class Seal(SealExport):
             raise failed(ErrorKind.CORRUPT, "the blob was not made by this seal") from None
         response = call_kms("POST", "decrypt", {"ciphertext": ciphertext, "associated_data": text(aad)})
         return base64.b64decode(response["plaintext"])
-
-    def random(self, op, length):
-        """Leave this as it is. The server never calls it, but a component must export it."""
-        raise failed(ErrorKind.UNSUPPORTED, "random is not supported by this provider")

@@ -15,9 +15,7 @@ import (
 	"runtime"
 	"runtime/debug"
 	"slices"
-	"strconv"
 	"strings"
-	"sync"
 	"sync/atomic"
 	"syscall"
 	"time"
@@ -63,7 +61,7 @@ func openProbe(_ context.Context, settings *strongroom.Settings) (strongroom.Ope
 	case "log":
 		slog.With("a", 1).WithGroup("g").Warn("a line", "b", "two words")
 	}
-	opened := strongroom.Opened{Storage: feed, Lock: newLocks(), Seal: faultySeal{probe}}
+	opened := strongroom.Opened{Storage: shared, Lock: newLocks(), Seal: faultySeal{probe}}
 	opened.Close = func() error {
 		log.Print("closed ", probe)
 		if count := delayed.Load(); count > 0 && count == cancelled.Load() {
@@ -77,21 +75,19 @@ func openProbe(_ context.Context, settings *strongroom.Settings) (strongroom.Ope
 	return opened, settings.Finish()
 }
 
-// feed is shared by all instances, like the service of a real storage.
-var feed = &feedStorage{storage: newStorage()}
+// shared is the storage of all instances, like the service of a real storage.
+var shared = &delayingStorage{newStorage()}
 
-// feedStorage reports its changes. A cursor is an index of written.
-type feedStorage struct {
+// delayingStorage checks the deadlines and the cancellation of calls.
+type delayingStorage struct {
 	*storage
-	order   sync.Mutex
-	written []string
 }
 
 // The numbers of calls that Get has delayed, and of those that a cancellation has ended.
 var delayed, cancelled atomic.Int64
 
 // Get delays the calls that the case A03 cancels.
-func (s *feedStorage) Get(ctx context.Context, key string) (*strongroom.Entry, error) {
+func (s *delayingStorage) Get(ctx context.Context, key string) (*strongroom.Entry, error) {
 	if deadline, _ := ctx.Deadline(); time.Until(deadline) > time.Hour || deadline.IsZero() {
 		return nil, errors.New("the context lacks the deadline of the call")
 	}
@@ -102,31 +98,6 @@ func (s *feedStorage) Get(ctx context.Context, key string) (*strongroom.Entry, e
 		}
 	}
 	return s.storage.Get(ctx, key)
-}
-
-func (s *feedStorage) Apply(ctx context.Context, checks []strongroom.Check, writes []strongroom.Write) ([]strongroom.Version, error) {
-	s.order.Lock()
-	defer s.order.Unlock()
-	versions, err := s.storage.Apply(ctx, checks, writes)
-	for index := range versions {
-		s.written = append(s.written, writes[index].Key)
-	}
-	return versions, err
-}
-
-func (s *feedStorage) Changes(_ context.Context, cursor string, wait time.Duration) (strongroom.Changes, error) {
-	start, err := strconv.Atoi(cursor)
-	for end := time.Now().Add(wait); ; time.Sleep(5 * time.Millisecond) {
-		s.order.Lock()
-		written := s.written
-		s.order.Unlock()
-		if err != nil || start > len(written) {
-			return strongroom.Changes{Cursor: strconv.Itoa(len(written)), Overflow: cursor != ""}, nil
-		}
-		if start < len(written) || time.Now().After(end) {
-			return strongroom.Changes{Cursor: strconv.Itoa(len(written)), Keys: written[start:]}, nil
-		}
-	}
 }
 
 // faultySeal encrypts nothing. With the name "version 1", Wrap uses each signal of the Go runtime.

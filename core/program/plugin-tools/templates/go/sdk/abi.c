@@ -37,9 +37,6 @@ static void storage_list(void *h, sr_bytes prefix, sr_bytes after, uint32_t limi
   GO(srGoList(h, &prefix, &after, limit, *call));
 }
 static void storage_apply(void *h, const sr_batch *batch, const sr_call *call) { GO(srGoApply(h, (sr_batch *)batch, *call)); }
-static void storage_changes(void *h, const sr_bytes *cursor, uint64_t wait_ms, const sr_call *call) {
-  GO(srGoChanges(h, (sr_bytes *)cursor, wait_ms, *call));
-}
 static void storage_health(void *h, const sr_call *call) { GO(srGoHealth(h, *call)); }
 
 static void lock_acquire(void *h, sr_bytes key, sr_bytes owner, uint64_t ttl_ms, const sr_call *call) {
@@ -55,15 +52,14 @@ static void seal_wrap(void *h, sr_bytes plaintext, sr_bytes aad, const sr_call *
 static void seal_unwrap(void *h, const sr_blob *blob, sr_bytes aad, const sr_call *call) {
   GO(srGoUnwrap(h, (sr_blob *)blob, &aad, *call));
 }
-static void seal_random(void *h, uint64_t length, const sr_call *call) { GO(srGoRandom(h, length, *call)); }
 
 static const void *query(const char *name, uint32_t major) {
   static const sr_storage storage = { .struct_size = sizeof storage, .get = storage_get, .list = storage_list,
-                                      .apply = storage_apply, .changes = storage_changes, .health = storage_health };
+                                      .apply = storage_apply, .health = storage_health };
   static const sr_ha_lock lock = { .struct_size = sizeof lock, .acquire = lock_acquire, .renew = lock_renew,
                                    .release = lock_release };
   static const sr_seal seal = { .struct_size = sizeof seal, .status = seal_status, .wrap = seal_wrap,
-                                .unwrap = seal_unwrap, .random = seal_random };
+                                .unwrap = seal_unwrap };
   if (major != SR_ABI_MAJOR) return NULL;
   if (strcmp(name, "storage") == 0) return &storage;
   if (strcmp(name, "ha-lock") == 0) return &lock;

@@ -58,9 +58,8 @@ func describe(opened Opened) C.sr_opened {
 		return out
 	}
 	capabilities := opened.Storage.Capabilities()
-	_, reportsChanges := opened.Storage.(ChangeReporter)
 	out.interfaces |= C.SR_STORAGE
-	out.caps |= flag(capabilities.Checks, C.SR_CAP_CHECKS) | flag(reportsChanges, C.SR_CAP_CHANGES)
+	out.caps |= flag(capabilities.Checks, C.SR_CAP_CHECKS)
 	out.max_batch_ops = C.uint64_t(capabilities.MaxBatchOps)
 	out.max_batch_bytes = C.uint64_t(capabilities.MaxBatchBytes)
 	out.max_key_bytes = C.uint64_t(cmp.Or(capabilities.MaxKeyBytes, defaultKeyBytesMax))
@@ -147,30 +146,6 @@ func batchOf(batch *C.sr_batch) ([]Check, []Write, error) {
 	return checks, writes, nil
 }
 
-//export srGoChanges
-func srGoChanges(handle unsafe.Pointer, cursor *C.sr_bytes, waitMs C.uint64_t, call C.sr_call) {
-	run(call, reading, func(ctx context.Context, m *memory) (unsafe.Pointer, error) {
-		reporter, ok := instance(handle).Storage.(ChangeReporter)
-		if !ok {
-			return nil, unsupported("changes")
-		}
-		changes, err := reporter.Changes(ctx, textOf(cmp.Or(cursor, &C.sr_bytes{})), milliseconds(waitMs))
-		if err != nil {
-			return nil, err
-		}
-		if changes.Cursor == "" {
-			return nil, Errorf(Internal, "the storage returned an empty cursor, which would skip changes")
-		}
-		return result(m, C.sr_changes{
-			struct_size: C.sizeof_sr_changes,
-			count:       C.uint32_t(len(changes.Keys)),
-			overflow:    flag(changes.Overflow, 1),
-			cursor:      m.text(changes.Cursor),
-			packed:      pack(m, changes.Keys),
-		})
-	})
-}
-
 //export srGoHealth
 func srGoHealth(handle unsafe.Pointer, call C.sr_call) {
 	run(call, reading, func(ctx context.Context, _ *memory) (unsafe.Pointer, error) {
@@ -250,17 +225,6 @@ func srGoUnwrap(handle unsafe.Pointer, from *C.sr_blob, aad *C.sr_bytes, call C.
 	run(call, reading, func(ctx context.Context, m *memory) (unsafe.Pointer, error) {
 		blob := Blob{bytesOf(&from.ciphertext), bytesOf(&from.iv), textOf(&from.key_id), uint64(from.mechanism)}
 		return m.secret(instance(handle).Seal.Unwrap(ctx, blob, bytesOf(aad)))
-	})
-}
-
-//export srGoRandom
-func srGoRandom(handle unsafe.Pointer, length C.uint64_t, call C.sr_call) {
-	run(call, reading, func(ctx context.Context, m *memory) (unsafe.Pointer, error) {
-		source, ok := instance(handle).Seal.(RandomSource)
-		if !ok {
-			return nil, unsupported("random")
-		}
-		return m.secret(source.Random(ctx, int(length)))
 	})
 }
 

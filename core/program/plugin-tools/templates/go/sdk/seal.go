@@ -7,8 +7,8 @@ import "context"
 //
 // Mark an error with [MaybeApplied] if the service responded, and not if no connection was made.
 //
-// This package overwrites the argument of Wrap and the results of Unwrap and Random with zeros
-// after the call. So a seal must not keep these slices.
+// This package overwrites the argument of Wrap and the result of Unwrap with zeros after the call.
+// So a seal must not keep these slices.
 type Seal interface {
 	// Status returns the health of the seal and the current version of its key.
 	Status(ctx context.Context) (SealStatus, error)
@@ -39,10 +39,4 @@ type Blob struct {
 	KeyID string
 	// Mechanism is a number with which the seal identifies its encryption method.
 	Mechanism uint64
-}
-
-// RandomSource is a [Seal] with a random number generator. The server does not call it.
-type RandomSource interface {
-	// Random returns exactly length random bytes.
-	Random(ctx context.Context, length int) ([]byte, error)
 }

@@ -1,9 +1,6 @@
 package strongroom
 
-import (
-	"context"
-	"time"
-)
+import "context"
 
 // Storage is an ordered map from keys to encrypted values.
 //
@@ -111,21 +108,4 @@ type HealthChecker interface {
 	// The check fails at most 30 seconds after the storage has lost its service, and succeeds
 	// again when the service is back.
 	Health(ctx context.Context) error
-}
-
-// ChangeReporter is a [Storage] that reports the writes of other nodes. The server does not call
-// it, so a storage can leave it out.
-type ChangeReporter interface {
-	// Changes returns the keys that have changed since cursor, or from now on if cursor is empty.
-	// It waits up to wait for a change.
-	Changes(ctx context.Context, cursor string, wait time.Duration) (Changes, error)
-}
-
-// Changes lists keys that other nodes have changed.
-type Changes struct {
-	// Cursor is the start of the next call. It is never empty, and remains valid after a restart.
-	Cursor string
-	Keys   []string
-	// Overflow says that Keys may be incomplete.
-	Overflow bool
 }
