@@ -55,7 +55,8 @@ pub(crate) fn request(
 
     response.subscribe().block();
     match response.get() {
-        Some(Ok(Ok(response))) => receive(response),
+        // A server has responded, so a sealed server must wait longer before it retries.
+        Some(Ok(Ok(response))) => receive(response).map_err(Error::maybe_applied),
         Some(Ok(Err(why))) => Err(failed(&why)),
         Some(Err(())) | None => Err(internal("the response is missing")),
     }
@@ -118,7 +119,7 @@ fn receive(response: IncomingResponse) -> Result<Response> {
             }
         }
         if content.len() > RESPONSE_BYTES_MAX {
-            return Err(internal("the response of the KMS is too long"));
+            return Err(unavailable("the response is too long to be from the KMS"));
         }
     }
 }
