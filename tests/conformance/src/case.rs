@@ -5,12 +5,12 @@ use std::fmt::Debug;
 use plugin_api::{Error, ErrorKind, Result};
 use tokio::task::{JoinError, JoinSet};
 
-use crate::{Direction, Proxy};
+use crate::{Direction, Lack, Proxy, lack::NOT_REQUIRED};
 
 /// The reason why a conformance case ended early.
 #[derive(Debug)]
 pub(crate) enum Stop {
-    /// The conformance case does not apply to this provider.
+    /// The conformance case does not apply to this provider, or the run lacks something for it.
     Skip(String),
     /// The provider violates the contract.
     Fail(String),
@@ -26,14 +26,19 @@ impl From<Error> for Stop {
 }
 
 /// Reason to skip a case that needs the proxy.
-pub(crate) const NO_NETWORK: &str = "the suite knows no service; if there is one, add -address-setting or implement Factory::network";
+pub(crate) const NO_NETWORK: &str = Lack::Network.reason();
 
 /// Reason to skip a case that cancels calls.
 pub(crate) const NOT_CANCELLED: &str = "each call has ended before it could be cancelled";
 
-/// Skips the conformance case.
+/// Skips a conformance case that protects data. The provider then cannot get the verdict "yes".
 pub(crate) fn skip<T>(why: &str) -> Verdict<T> {
     Err(Stop::Skip(why.to_owned()))
+}
+
+/// Skips a case that does not apply to this provider, or that protects no data. The verdict ignores it.
+pub(crate) fn not_required<T>(why: &str) -> Verdict<T> {
+    skip(&format!("{why}{NOT_REQUIRED}"))
 }
 
 /// Skips the case unless the proxy has injected a fault. Call it last, so that a failure comes first.

@@ -7,8 +7,8 @@ use async_trait::async_trait;
 use plugin_api::Result;
 
 use crate::{
-    Canaries,
-    case::{Verdict, skip},
+    Canaries, Lack,
+    case::{Verdict, not_required, skip},
 };
 
 /// The conformance suite's access to the log, the service and the clock of the tested provider.
@@ -63,14 +63,12 @@ impl Outage {
     /// Ends the service and starts it again. Skips the case if the environment cannot do this.
     pub(crate) async fn cause(self, environment: &dyn Environment) -> Verdict {
         match self {
-            Self::Restart if !environment.restart().await? => skip(
+            // A crash tests the same data more severely.
+            Self::Restart if !environment.restart().await? => not_required(
                 "the service cannot be stopped; add -stop-command and -start-command, or \
                  implement Environment::restart",
             ),
-            Self::Crash if !environment.crash().await? => skip(
-                "the service cannot be killed; add -kill-command and -start-command, or \
-                 implement Environment::crash",
-            ),
+            Self::Crash if !environment.crash().await? => skip(Lack::Crash.reason()),
             _ => Ok(()),
         }
     }

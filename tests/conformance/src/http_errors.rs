@@ -6,7 +6,7 @@ use plugin_api::{Error, ErrorKind, Op, Result};
 
 use crate::{
     Proxy,
-    case::{Verdict, ensure, fail, skip},
+    case::{Verdict, ensure, fail, not_required},
 };
 
 /// The statuses that the proxy injects.
@@ -19,7 +19,7 @@ pub(crate) fn needs_http(proxy: &Proxy) -> Verdict {
     if proxy.is_http() {
         Ok(())
     } else {
-        skip("the suite injects error responses only into HTTP/1 without TLS")
+        not_required("the suite injects error responses only into HTTP/1 without TLS")
     }
 }
 

@@ -14,6 +14,7 @@ mod catalog;
 mod environment;
 pub mod ha_lock;
 mod http_errors;
+mod lack;
 pub mod loaded;
 mod options;
 mod port;
@@ -32,6 +33,7 @@ pub use crate::{
     canary::Canaries,
     catalog::{ListedCase, cases},
     environment::{Environment, Network},
+    lack::Lack,
     options::{Class, Exception, Options, ProgressLines, UnknownClass},
     port::free_port,
     process::ProcessState,

@@ -6,7 +6,7 @@ use plugin_api::{ErrorKind, Opened, Result};
 
 use crate::{
     Options, Report,
-    case::{Verdict, ensure, fail, skip},
+    case::{Verdict, ensure, fail, not_required},
     process::ProcessState,
     runner::Runner,
 };
@@ -70,7 +70,7 @@ pub async fn run(factory: &dyn Factory, options: &Options) -> Report {
 
     let nonblocking = async {
         match factory.symbols() {
-            None => skip("the server interrupts components"),
+            None => not_required("the server interrupts components"),
             Some(_) => calls::ensure_nonblocking(&factory.open().await?, &prefix).await,
         }
     };
@@ -86,7 +86,7 @@ pub async fn run(factory: &dyn Factory, options: &Options) -> Report {
 
 async fn symbols(factory: &dyn Factory) -> Verdict {
     let Some((exported, entry)) = factory.symbols() else {
-        return skip("a component has no symbols");
+        return not_required("a component has no symbols");
     };
     let others: Vec<_> = exported.iter().filter(|name| **name != entry).collect();
     ensure(others.is_empty(), || {
@@ -101,7 +101,7 @@ async fn copies(factory: &dyn Factory, prefix: &str, hosts: &[SimulatedHost]) ->
     let first = factory.open().await?;
     for host in hosts {
         let copy = match factory.copy(*host).await {
-            None => return skip("the server version does not affect components"),
+            None => return not_required("the server version does not affect components"),
             // The copy was loaded and only failed because the first instance uses the data.
             Some(Err(error)) if error.kind == ErrorKind::Conflict => continue,
             Some(copy) => copy?,
@@ -119,7 +119,7 @@ async fn copies(factory: &dyn Factory, prefix: &str, hosts: &[SimulatedHost]) ->
 
 async fn process_is_unchanged(factory: &dyn Factory) -> Verdict {
     let Some(before) = factory.before() else {
-        return skip("a component cannot change the process");
+        return not_required("a component cannot change the process");
     };
     match ProcessState::now().difference(&before) {
         None => Ok(()),

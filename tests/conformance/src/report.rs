@@ -28,7 +28,7 @@ pub(crate) const TOLERATED: &str = "only a warning, because the server tolerates
 pub enum CaseOutcome {
     /// The provider fulfils the conformance case's requirement.
     Pass,
-    /// The conformance case does not apply, with the reason.
+    /// The conformance case has not run, with the reason. [`Case::lack`] tells whether this matters.
     Skip(String),
     /// The provider violates the conformance case's requirement, with a description.
     Fail(String),

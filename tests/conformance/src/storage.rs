@@ -13,7 +13,7 @@ use plugin_api::{Capabilities, Check, Entry, Op, Result, Storage, Version, Write
 pub use crate::storage::factory::Factory;
 use crate::{
     Class, Options, Random, Report,
-    case::{Stop, Verdict, ensure, equal, fail, skip},
+    case::{Stop, Verdict, ensure, equal, fail, not_required, skip},
     recorder::Recorder,
     runner::Runner,
 };
@@ -43,8 +43,7 @@ const CALL_TIMEOUT: Duration = Duration::from_secs(30);
 const NO_REOPEN: &str =
     "the storage cannot be opened again; run without -volatile, or implement Factory::reopen";
 /// Reason to skip a case that needs two instances.
-const NO_SECOND: &str =
-    "no second instance shares the data; only a shared backend needs one (Factory::second)";
+const NO_SECOND: &str = crate::Lack::SecondInstance.reason();
 
 /// Runs all storage conformance cases, with [`Options::from_environment`].
 pub async fn all(factory: &dyn Factory) -> Report {
@@ -263,12 +262,12 @@ impl Setup<'_> {
     /// Skips the conformance case unless batches can have this many writes.
     fn needs_batches_of(&self, writes: usize) -> Verdict {
         let limit = self.caps.max_batch_ops;
-        if limit >= writes { Ok(()) } else { skip(&format!("max_batch_ops is {limit}")) }
+        if limit >= writes { Ok(()) } else { not_required(&format!("max_batch_ops is {limit}")) }
     }
 
     /// Skips the conformance case unless batches can have checks.
     fn needs_checks(&self) -> Verdict {
-        if self.caps.checks { Ok(()) } else { skip("checks is not declared") }
+        if self.caps.checks { Ok(()) } else { not_required("checks is not declared") }
     }
 }
 

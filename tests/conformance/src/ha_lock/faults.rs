@@ -9,7 +9,7 @@ use tokio::time::{Instant, timeout};
 use super::{Context, Suite, op, renew};
 use crate::{
     Direction, Proxy,
-    case::{NO_NETWORK, Verdict, ensure, fail, needs_traffic, skip, suite_error},
+    case::{NO_NETWORK, Verdict, ensure, fail, needs_traffic, not_required, skip, suite_error},
     environment::Outage,
     http_errors::{self, STATUSES, failed, needs_http},
     recovery::until_stable,
@@ -85,7 +85,7 @@ async fn broken_connection(cx: &Context<'_>) -> Verdict {
         needs_traffic(&proxy)?;
         is_guaranteed |= old.is_guaranteed;
     }
-    if is_guaranteed { Ok(()) } else { skip("the lock grants no time") }
+    if is_guaranteed { Ok(()) } else { not_required("the lock grants no time") }
 }
 
 async fn refused(cx: &Context<'_>) -> Verdict {
@@ -183,7 +183,7 @@ async fn crashed(cx: &Context<'_>) -> Verdict {
     let lock = cx.factory.open().await?;
     let old = cx.acquire(&lock, "one", cx.ttl).await?;
     let Some(lock) = cx.factory.reopen(lock).await? else {
-        return skip("the factory cannot reopen the lock");
+        return skip(crate::Lack::SecondInstance.reason());
     };
     let new = cx.acquire(&lock, "two", cx.ttl).await?;
     old.excludes(&new)?;
@@ -196,7 +196,7 @@ async fn clocks(cx: &Context<'_>) -> Verdict {
         let old = cx.acquire(&cx.lock, "one", cx.ttl).await?;
         if !environment.shift_clock(seconds).await? {
             cx.release(&cx.lock, "one").await?;
-            return skip("the clock cannot be changed");
+            return not_required("the clock cannot be changed");
         }
         let new = cx.try_acquire(&cx.other, "two", cx.ttl, cx.ttl / 4).await?;
         new.map_or(Ok(()), |new| old.excludes(&new))?;

@@ -19,7 +19,7 @@ async fn closed(cx: &Context<'_>) -> Verdict {
     let Some(Opened { storage, ha_lock: Some(lock), seal }) = cx.factory.open_to_close().await?
     else {
         foreign.release(&cx.lock, "one").await?;
-        return skip("the factory cannot open a second instance of the lock");
+        return skip(crate::Lack::SecondInstance.reason());
     };
 
     let own_grant = cx.acquire(&lock, "one", cx.long_ttl).await?;

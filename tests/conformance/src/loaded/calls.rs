@@ -13,7 +13,7 @@ use tokio::{runtime::Handle, task::JoinSet};
 
 use crate::{
     Class,
-    case::{NOT_CANCELLED, Verdict, ensure, equal, join_all, skip},
+    case::{NOT_CANCELLED, Verdict, ensure, equal, join_all, not_required},
 };
 
 const THREADS: usize = 64;
@@ -140,7 +140,7 @@ pub(super) async fn cancelled(opened: &Opened, prefix: &str) -> Verdict {
     }
 
     round_trip(opened, prefix, CANCELLED_CALLS).await?;
-    if has_cancelled { Ok(()) } else { skip(NOT_CANCELLED) }
+    if has_cancelled { Ok(()) } else { not_required(NOT_CANCELLED) }
 }
 
 /// Starts a plugin call and cancels it. Returns `false` if the call has ended at once.

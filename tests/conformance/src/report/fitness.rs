@@ -18,7 +18,8 @@ pub struct Fitness {
 pub enum Fit {
     /// All cases that the use depends on have passed.
     Yes,
-    /// No case has failed, but the use depends on further cases, which the text names.
+    /// No case has failed, but the use depends on further cases, which the text names. The text
+    /// ends with the command that would run them.
     NotShown(String),
     /// The provider must not be used so, for this reason.
     No(String),
@@ -29,7 +30,7 @@ impl Fit {
     fn parts(&self) -> (&'static str, &str) {
         match self {
             Self::Yes => ("yes", ""),
-            Self::NotShown(why) => ("not shown", why),
+            Self::NotShown(why) => ("not yet known", why),
             Self::No(why) => ("no", why),
         }
     }

@@ -9,7 +9,7 @@ use super::{Context, Suite, op};
 use crate::{
     Canaries,
     canary::CANARY,
-    case::{UNKNOWN_SETTING, Verdict, ensure, fail, refused_setting, skip},
+    case::{UNKNOWN_SETTING, Verdict, ensure, fail, not_required, refused_setting},
 };
 
 /// Maximum total time for a seal to wrap and unwrap a secret.
@@ -35,14 +35,14 @@ async fn latency(cx: &Context<'_>) -> Verdict {
 
 async fn unknown_setting(cx: &Context<'_>) -> Verdict {
     match cx.factory.open_with(UNKNOWN_SETTING, "x").await {
-        None => skip("the factory cannot open the seal with settings"),
+        None => not_required("the factory cannot open the seal with settings"),
         Some(opened) => refused_setting(cx.recorder.opened(opened)),
     }
 }
 
 async fn ungranted(cx: &Context<'_>) -> Verdict {
     match cx.factory.open_ungranted().await {
-        None => skip("the seal needs no grants"),
+        None => not_required("the seal needs no grants"),
         Some(Err(_)) => Ok(()),
         Some(Ok(_)) => fail("the seal used a file or variable without a grant"),
     }

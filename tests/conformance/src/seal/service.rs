@@ -9,7 +9,7 @@ use tokio::time::{Instant, sleep, timeout};
 use super::{Context, Suite, ensure_decrypts, op};
 use crate::{
     Direction, Proxy,
-    case::{NO_NETWORK, Verdict, ensure, fail, needs_fault, skip, suite_error},
+    case::{NO_NETWORK, Verdict, ensure, fail, needs_fault, not_required, skip, suite_error},
     environment::Outage,
     http_errors::{self, STATUSES, TEMPORARY, failed_read, needs_http},
 };
@@ -103,7 +103,7 @@ async fn outage(cx: &Context<'_>) -> Verdict {
     };
     match timeout(HANG_TIMEOUT, calls).await {
         Err(_elapsed) => return fail("a call hangs if the service cannot be reached"),
-        Ok(Ok(_)) => return skip("the seal wraps and unwraps without its service"),
+        Ok(Ok(_)) => return skip(crate::Lack::SealOutage.reason()),
         Ok(Err(error)) => ensure(
             matches!(error.kind, ErrorKind::Unavailable | ErrorKind::Timeout) && error.retryable,
             || format!("got {:?} (retryable: {})", error.kind, error.retryable),
@@ -135,7 +135,7 @@ async fn rejected(cx: &Context<'_>) -> Verdict {
         proxy.pass();
 
         if unwrapped.as_ref().is_ok_and(|found| *found == secret) {
-            return skip("the seal unwraps without its service");
+            return not_required("the seal unwraps without its service");
         }
         ensure_responded(cx, "unwrap", status, unwrapped)?;
         // A working Vault standby responds to health checks with 429.
@@ -169,7 +169,7 @@ fn ensure_responded<T>(cx: &Context<'_>, what: &str, status: u16, result: Result
 
 async fn refused(cx: &Context<'_>) -> Verdict {
     if !cx.factory.classifies_errors() {
-        return skip("the protocol of the seal does not tell why a call has failed");
+        return not_required("the protocol of the seal does not tell why a call has failed");
     }
     let (proxy, seal) = proxied(cx).await?;
     let blob = cx.wrap(SECRET, b"").await?;
@@ -254,7 +254,7 @@ async fn disabled(cx: &Context<'_>) -> Verdict {
 
     let disabled = cx.factory.disable(true).await;
     if matches!(disabled, Ok(false)) {
-        return skip(
+        return not_required(
             "the key cannot be disabled; add -disable-command and -enable-command, or implement \
              Factory::disable",
         );

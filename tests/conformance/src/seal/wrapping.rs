@@ -4,7 +4,7 @@ use plugin_api::{Blob, ErrorKind, Result, Seal, Secret};
 use tokio::task::JoinSet;
 
 use super::{Context, Suite, ensure_decrypts, nonces::ensure_unique_nonces, op};
-use crate::case::{Verdict, ensure, equal, fail, join_all, skip};
+use crate::case::{Verdict, ensure, equal, fail, join_all, not_required, skip};
 
 /// Plaintext lengths that every seal must support, in bytes.
 const SIZES: [usize; 4] = [1, 16, 32, 64];
@@ -168,7 +168,7 @@ async fn rotation(cx: &Context<'_>) -> Verdict {
 
     let old = wrap_with_current_key(&*cx.seal, SECRET, OLD).await?;
     let Some(rotated) = cx.factory.rotate().await? else {
-        return skip("the key was not rotated; add -rotate-command, or implement Factory::rotate");
+        return skip(crate::Lack::Rotation.reason());
     };
 
     let rotated = cx.recorder.seal(rotated);
@@ -188,7 +188,7 @@ async fn rotation(cx: &Context<'_>) -> Verdict {
 async fn golden(cx: &Context<'_>) -> Verdict {
     let all = cx.factory.golden();
     if all.is_empty() {
-        return skip(
+        return not_required(
             "there are no blobs of earlier releases; add -blobs, or implement Factory::golden",
         );
     }

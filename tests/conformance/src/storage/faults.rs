@@ -15,7 +15,7 @@ use crate::{
     canary::Canaries,
     case::{
         NO_NETWORK, NOT_CANCELLED, Stop, Verdict, ensure, equal, fail, join_all, needs_fault,
-        needs_traffic, skip, suite_error,
+        needs_traffic, not_required, skip, suite_error,
     },
     storage::{Context, Suite, op, read},
 };
@@ -298,7 +298,10 @@ async fn wait_until_usable(cx: &Context<'_>, storage: &Arc<dyn Storage>) -> Verd
 async fn denied(cx: &Context<'_>) -> Verdict {
     let network = network(cx)?;
     let Some(opened) = network.open_denied(&network.upstream(), WRONG_PASSWORD).await else {
-        return skip("the service needs no password");
+        return not_required(
+            "the suite knows no password; if there is one, add -password-setting or implement \
+             Network::open_denied",
+        );
     };
     let result = match opened {
         Err(error) => Err(error),
@@ -318,7 +321,7 @@ async fn denied(cx: &Context<'_>) -> Verdict {
 async fn misnamed(cx: &Context<'_>) -> Verdict {
     let network = network(cx)?;
     let Some(opened) = network.open_misnamed(&network.upstream()).await else {
-        return skip("the connection does not use TLS");
+        return not_required("the connection does not use TLS");
     };
     match opened {
         Err(_) => Ok(()),
@@ -332,7 +335,7 @@ async fn misnamed(cx: &Context<'_>) -> Verdict {
 async fn connection_limit(cx: &Context<'_>) -> Verdict {
     let ProxiedStorage { network, proxy, storage } = proxied(cx).await?;
     let Some(limit) = network.connections_max() else {
-        return skip("the storage has no limit for connections");
+        return not_required("the storage has no limit for connections");
     };
 
     let mut readers = JoinSet::new();
@@ -371,5 +374,5 @@ async fn cancelled(cx: &Context<'_>) -> Verdict {
     let open = proxy.connections();
     let peak = proxy.peak();
     ensure(open <= 64, || format!("{open} connections are still open (maximum {peak} at once)"))?;
-    if has_cancelled { needs_traffic(&proxy) } else { skip(NOT_CANCELLED) }
+    if has_cancelled { needs_traffic(&proxy) } else { not_required(NOT_CANCELLED) }
 }

@@ -9,7 +9,7 @@ use tokio::task::JoinSet;
 
 use crate::{
     canary::CANARY,
-    case::{UNKNOWN_SETTING, Verdict, ensure, equal, fail, refused_setting, skip},
+    case::{UNKNOWN_SETTING, Verdict, ensure, equal, fail, not_required, refused_setting},
     storage::{Context, Setup, Suite, op, read, walk},
 };
 
@@ -43,7 +43,7 @@ pub(super) async fn run(suite: &mut Suite<'_>) {
 
 async fn unknown_setting(cx: &Context<'_>) -> Verdict {
     match cx.factory.open_with(UNKNOWN_SETTING, "x").await {
-        None => skip("the factory cannot open the storage with settings"),
+        None => not_required("the factory cannot open the storage with settings"),
         Some(opened) => refused_setting(cx.recorder.opened(opened)),
     }
 }
@@ -67,7 +67,9 @@ async fn leaks(setup: &Setup<'_>, storage: Arc<dyn Storage>) -> Verdict {
 
         verdict = match (before, Usage::now()) {
             (Some(before), Some(after)) => after.ensure_no_growth(&before),
-            _ => return skip("the resources of a process cannot be measured on this system"),
+            _ => {
+                return not_required("the resources of a process cannot be measured on this system");
+            }
         };
         if verdict.is_ok() {
             break;
@@ -163,7 +165,7 @@ async fn clocks(cx: &Context<'_>) -> Verdict {
     let environment = cx.factory.environment();
     for seconds in [3_600, -7_200, 3_600] {
         if !environment.shift_clock(seconds).await? {
-            return skip("the clock cannot be changed");
+            return not_required("the clock cannot be changed");
         }
         cx.put("k", seconds.to_string()).await?;
         equal("k", cx.get("k").await?, Some(Bytes::from(seconds.to_string())))?;

@@ -6,7 +6,7 @@ use futures_util::future::join_all;
 use plugin_api::{Check, Version};
 
 use crate::{
-    case::{Verdict, equal, fail, refused_check, skip},
+    case::{Verdict, equal, fail, not_required, refused_check},
     storage::{Context, Suite, op},
 };
 
@@ -23,7 +23,7 @@ pub(super) async fn run(suite: &mut Suite<'_>) {
 
 async fn swap(cx: &Context<'_>) -> Verdict {
     if !cx.caps.checks && !cx.factory.own_key_checks() {
-        return skip("neither checks nor own_key_checks is declared");
+        return not_required("neither checks nor own_key_checks is declared");
     }
 
     in_sequence(cx).await?;

@@ -4,7 +4,7 @@ use bytes::Bytes;
 use plugin_api::{Check, ErrorKind, Write};
 
 use crate::{
-    case::{Verdict, equal, refused, skip},
+    case::{Verdict, equal, not_required, refused},
     storage::{Context, Suite},
 };
 
@@ -18,7 +18,7 @@ pub(super) async fn run(suite: &mut Suite<'_>) {
 
 async fn single(cx: &Context<'_>) -> Verdict {
     if cx.caps.atomic_batch() {
-        return skip("atomic batches are declared");
+        return not_required("atomic batches are declared");
     }
     cx.apply(&[], &[cx.write("k", "v")]).await?;
     equal("a single write", cx.get("k").await?, Some(Bytes::from("v")))?;
@@ -32,7 +32,7 @@ async fn single(cx: &Context<'_>) -> Verdict {
 
 async fn checks(cx: &Context<'_>) -> Verdict {
     if cx.caps.checks {
-        return skip("checks is declared");
+        return not_required("checks is declared");
     }
     let checks = [Check::Absent(cx.key("other"))];
     let result = cx.apply(&checks, &[cx.write("k", "v")]).await;

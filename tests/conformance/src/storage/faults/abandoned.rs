@@ -13,7 +13,7 @@ use tokio::time::{Instant, sleep, sleep_until, timeout_at};
 use super::{LATE_MAX, ProxiedStorage, proxied, short_op, wait_until_usable};
 use crate::{
     Direction,
-    case::{Verdict, ensure, needs_traffic, skip, suite_error},
+    case::{Verdict, ensure, needs_traffic, not_required, suite_error},
     storage::{Context, Suite, op, read},
 };
 
@@ -68,7 +68,7 @@ pub(super) async fn run(suite: &mut Suite<'_>) {
 
 async fn late_writes(cx: &Context<'_>) -> Verdict {
     if cx.caps.atomic_batch() && cx.caps.checks {
-        return skip(FENCED);
+        return not_required(FENCED);
     }
 
     let mut all = Vec::new();
