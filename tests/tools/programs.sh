@@ -437,9 +437,11 @@ release_programs() {
 
 # Builds the server of an earlier release, for the tests of upgrades.
 release() {
-  local program="$TOOLS/strongroom-$1" folder shared
+  local program="$TOOLS/strongroom-$1" features=import folder shared
   [ ! -x "$program" ] || return 0
   git cat-file -e "$1" 2>/dev/null || { stand_in "$program" "needs the commit $1: git fetch --unshallow" && return; }
+  # The tests exchange plugin files with the last release.
+  [ "$1" != "$LAST_RELEASE" ] || features+=,native,wasm,plugin-tools
   folder=$(mktemp -d)
   shared=$(realpath -m "$TARGET/releases")
   # With the times of the commit, cargo would take the crates of the release that it has built last for fresh.
@@ -447,7 +449,7 @@ release() {
   # Each login with a password runs the crate blowfish. The feature `import` includes the secrets engines, the auth
   # methods and the storage backends that the tests use.
   (cd "$folder" && CARGO_TARGET_DIR="$shared" cargo build --quiet --locked --profile trial \
-    --config profile.trial.package.blowfish.opt-level=2 --no-default-features --features import)
+    --config profile.trial.package.blowfish.opt-level=2 --no-default-features --features "$features")
   cp "$shared/trial/strongroom" "$program"
   rm -rf "$folder"
 }

@@ -12,6 +12,7 @@ mod printed;
 pub(crate) mod projects;
 mod registry;
 mod rejected_login;
+mod releases;
 mod sdk_version;
 mod server_lock;
 mod stanzas;

@@ -19,6 +19,8 @@ pub(crate) struct Projects {
     folder: TempDir,
     /// Whether projects in Rust are built with the optimisation of their `Cargo.toml`.
     is_optimised: bool,
+    /// The program that creates and builds the projects.
+    program: PathBuf,
 }
 
 /// A service that `plugin test` can kill and start with shell commands. It is killed on drop.
@@ -67,7 +69,12 @@ pub(super) struct CommandOutput {
 
 impl Projects {
     pub(crate) fn new() -> Self {
-        Self { folder: TempDir::new().unwrap(), is_optimised: false }
+        Self { folder: TempDir::new().unwrap(), is_optimised: false, program: binary() }
+    }
+
+    /// Creates a folder whose projects belong to another program, such as that of an earlier release.
+    pub(super) fn of(program: PathBuf) -> Self {
+        Self { program, ..Self::new() }
     }
 
     /// Creates a folder whose projects in Rust are built as for a user: with optimisation, LTO and
@@ -91,7 +98,7 @@ impl Projects {
     }
 
     pub(super) fn run(&self, line: &str, more: impl FnOnce(&mut Command)) -> CommandOutput {
-        let mut command = Command::new(binary());
+        let mut command = Command::new(&self.program);
         command.arg("plugin").args(line.split_whitespace()).current_dir(self.folder.path());
         if self.is_optimised {
             command.env("CARGO_TARGET_DIR", build::folder().join("optimised"));
@@ -107,7 +114,7 @@ impl Projects {
     pub(super) fn shell(&self, folder: &str, line: &str) -> CommandOutput {
         let mut command = Command::new("sh");
         let script = format!("strongroom() {{ \"$0\" \"$@\"; }}; {line}");
-        command.arg("-c").arg(script).arg(binary()).current_dir(self.path(folder));
+        command.arg("-c").arg(script).arg(&self.program).current_dir(self.path(folder));
         command.env("CACHE_DIRECTORY", self.path("cache"));
         CommandOutput::of(&mut command)
     }
