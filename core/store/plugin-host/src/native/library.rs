@@ -162,7 +162,7 @@ impl Library {
         let runs_inline = instance.is_some() && is_nonblocking;
 
         let start = Instant::now();
-        let deadline = self.deadline(op, &call, start);
+        let deadline = self.deadline(op, start);
         if deadline <= start {
             return Err(self.not_started_error(name));
         }
@@ -202,14 +202,8 @@ impl Library {
     }
 
     /// Returns the time until which the server waits for a call that begins at `start`.
-    fn deadline(&self, op: Op, call: &NativeCall, start: Instant) -> Instant {
-        // The time for which a long poll may wait does not count against `call_time`.
-        let wait = match call {
-            NativeCall::Changes { wait_ms, .. } => Duration::from_millis(*wait_ms),
-            _ => Duration::ZERO,
-        };
-
-        let limit = start.checked_add(self.call_time.saturating_add(wait));
+    fn deadline(&self, op: Op, start: Instant) -> Instant {
+        let limit = start.checked_add(self.call_time);
         limit.map_or(op.deadline, |limit| limit.min(op.deadline))
     }
 
