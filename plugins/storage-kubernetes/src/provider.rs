@@ -6,7 +6,7 @@ use kubernetes::{Client, Resolver};
 use plugin_api::{
     Account, Declaration, EnvironmentLookup, Error, ErrorKind, Op, Opened, Provider, Result,
     Setting, Settings, async_trait,
-    settings::{asked, invalid},
+    settings::{asked, invalid, optional},
 };
 use record_lock::{RecordLock, Records};
 use tokio::task::spawn_blocking;
@@ -25,6 +25,7 @@ const SETTINGS: &[Setting] = &[
     asked("lease_name", "The name of the Lease; each cluster needs its own.").or("strongroom"),
     asked("namespace", "The Lease's namespace, if not the pod's or the kubeconfig context's."),
     asked("kubeconfig", "A kubeconfig file, if the server does not run in a pod."),
+    optional("address", "The API server as `HOST:PORT`, if not the one in the pod's variables."),
 ];
 
 /// Provider of the HA lock `kubernetes`.
@@ -38,8 +39,19 @@ impl KubernetesProvider {
         Self { environment }
     }
 
-    async fn client(&self, kubeconfig: Option<PathBuf>) -> Result<Client> {
-        let environment = Arc::clone(&self.environment);
+    /// Creates the client. `address` has the host and port that replace those of the pod.
+    async fn client(
+        &self,
+        kubeconfig: Option<PathBuf>,
+        address: Option<(String, u16)>,
+    ) -> Result<Client> {
+        let of_pod = Arc::clone(&self.environment);
+        let environment: EnvironmentLookup = Arc::new(move |name: &str| match (name, &address) {
+            ("KUBERNETES_SERVICE_HOST", Some((host, _))) => Some(host.clone()),
+            ("KUBERNETES_SERVICE_PORT", Some((_, port))) => Some(port.to_string()),
+            _ => of_pod(name),
+        });
+
         let created = spawn_blocking(move || create_client(kubeconfig, &environment)).await;
         created.map_err(|error| Error::new(ErrorKind::Internal, error.to_string()))?
     }
@@ -64,12 +76,16 @@ impl Provider for KubernetesProvider {
         let name = settings.require_with("lease_name", take_name)?;
         let namespace = take_name(&mut settings, "namespace")?;
         let kubeconfig = settings.take_filled("kubeconfig").map(PathBuf::from);
+        let address = settings.take_parsed("address", "HOST:PORT", host_and_port)?;
+        if address.is_some() && kubeconfig.is_some() {
+            return invalid("address", "has no effect with \"kubeconfig\"; remove one of them");
+        }
         if settings.take_bool("ha_enabled")? == Some(false) {
             return invalid("ha_enabled", "must be true here; to use no lock, remove the stanza");
         }
         settings.finish()?;
 
-        let client = self.client(kubeconfig).await?;
+        let client = self.client(kubeconfig, address).await?;
         let Some(namespace) = namespace.or_else(|| client.namespace().map(str::to_owned)) else {
             return invalid("namespace", "is missing, and the credentials name none; set it");
         };
@@ -90,6 +106,13 @@ fn create_client(kubeconfig: Option<PathBuf>, environment: &EnvironmentLookup) -
             Error { message, ..error }
         }),
     }
+}
+
+/// Splits `HOST:PORT`. Returns `None` for any other text, such as a URL.
+fn host_and_port(text: &str) -> Option<(String, u16)> {
+    let (host, port) = text.rsplit_once(':')?;
+    let is_host = !host.is_empty() && !host.contains('/');
+    is_host.then(|| host.to_owned()).zip(port.parse().ok())
 }
 
 /// Takes a setting that names an object in Kubernetes.

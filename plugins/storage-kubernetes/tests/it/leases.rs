@@ -23,9 +23,13 @@ fn assert_fails<T>(result: Result<T>, want: &str) {
 
 #[tokio::test]
 async fn mistakes_name_their_setting() {
-    for (name, value) in
-        [("lease_name", "A/b"), ("namespace", "a-"), ("ha_enabled", "false"), ("colour", "red")]
-    {
+    for (name, value) in [
+        ("lease_name", "A/b"),
+        ("namespace", "a-"),
+        ("ha_enabled", "false"),
+        ("colour", "red"),
+        ("address", "https://a:1"),
+    ] {
         assert_fails(open(&[(name, value)], Vec::new()).await, name);
     }
     assert_fails(open(&[], Vec::new()).await, "outside a pod, set \"kubeconfig\"");
