@@ -438,7 +438,7 @@ impl seal::Factory for Factory {
     }
 
     async fn rotate(&self) -> Result<Option<Arc<dyn Seal>>> {
-        let Some(line) = &self.options.rotate_command else { return Ok(None) };
+        let Some(line) = self.options.rotation() else { return Ok(None) };
         ShellCommand { flag: "rotate-command", line }.run().await?;
         required("seal", self.open_again().await?.seal).map(Some)
     }

@@ -191,7 +191,7 @@ fn steps(folder: &Path, name: &str, kind: ProjectKind, language: Language) -> Re
 
     let volatile = if kind == ProjectKind::Seal { "" } else { " -volatile" };
     let file = shell_word(&built_file(folder, name, language)?);
-    let test = format!("strongroom plugin test -config=test.hcl{volatile} {file}");
+    let test = format!("strongroom plugin test -config=test.hcl -class=quick{volatile} {file}");
     Ok(steps.into_iter().map(str::to_owned).chain([test]).collect())
 }
 

@@ -1,7 +1,7 @@
 //! Runs the conformance suite on a provider.
 
 use conformance::{
-    Class, Exception, ListedCase, Options, ProgressLines, Report, ha_lock, loaded, seal, storage,
+    Exception, ListedCase, Options, ProgressLines, Report, ha_lock, loaded, seal, storage,
 };
 use plugin_host::ProviderKind;
 
@@ -10,7 +10,7 @@ use crate::{
     cluster::{self, Plan, Scenario},
     error::{Error, Result},
     factory::Factory,
-    fitness::{self, Facts},
+    fitness::{self, Facts, Invocation},
     kill,
     log::Log,
     restart::{self, Restart},
@@ -59,13 +59,11 @@ pub fn test(target: &Target, options: &TestOptions) -> Result<Report> {
 
         report.subject = about;
         let facts = Facts {
-            is_volatile: options.volatile,
             has_service: factory.has_service(),
             is_local: factory.subject().is_local(),
             lacks_kill: !factory.has_killed(),
-            is_partial: !suite_options.only.is_empty(),
         };
-        report.fitness = fitness::of(&report, facts);
+        report.fitness = fitness::of(&report, facts, &Invocation { target, options });
         Ok(report)
     })
 }
@@ -255,10 +253,6 @@ async fn copy_case(factory: &Factory, options: &Options) -> Report {
 /// Returns the options of the suite. Flags override its environment variables.
 fn suite_options(options: &TestOptions) -> Result<Options> {
     let mut suite_options = Options::from_environment();
-    if let Some(word) = &options.class {
-        suite_options.class =
-            word.parse::<Class>().map_err(|error| Error::new(format!("-class={word}: {error}")))?;
-    }
     if let Some(seed) = options.seed {
         suite_options.seed = seed;
     }
@@ -266,6 +260,8 @@ fn suite_options(options: &TestOptions) -> Result<Options> {
     if !options.only.is_empty() {
         suite_options.only.clone_from(&options.only);
     }
+    suite_options.class = options.class_of_run(&suite_options)?;
+
     // With `-cluster`, the group `N` also runs if `-only` names none of its cases.
     let names_nodes = suite_options.only.iter().any(|name| name.starts_with('N'));
     if options.cluster && !suite_options.only.is_empty() && !names_nodes {

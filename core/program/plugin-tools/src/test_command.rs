@@ -21,7 +21,7 @@ pub(crate) fn commands(folder: &Path, file: &Path, kinds: &[String]) -> Vec<Stri
     let service = existing("kms.py").map(|path| format!("python3 {path} &"));
     service
         .into_iter()
-        .chain([format!("strongroom plugin test{config}{volatile} {file}")])
+        .chain([format!("strongroom plugin test{config} -class=quick{volatile} {file}")])
         .collect()
 }
 

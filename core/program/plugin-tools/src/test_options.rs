@@ -1,8 +1,10 @@
 //! Options of `plugin test`.
 
-use std::{path::PathBuf, time::Duration};
+use std::{env, path::PathBuf, time::Duration};
 
-use conformance::ProgressLines;
+use conformance::{Class, Options, ProgressLines};
+
+use crate::error::{Error, Result};
 
 /// Options of a test run of the conformance suite.
 #[derive(Clone, Debug, Default)]
@@ -31,7 +33,7 @@ pub struct TestOptions {
     pub kill_command: Option<String>,
     /// Shell command that starts the provider's service again.
     pub start_command: Option<String>,
-    /// Shell command that rotates the key of a seal in its service.
+    /// Shell command that rotates the key of a seal in its service, or `none` if the service cannot.
     pub rotate_command: Option<String>,
     /// Shell command that disables the key of a seal in its service.
     pub disable_command: Option<String>,
@@ -45,4 +47,33 @@ pub struct TestOptions {
     pub cluster: bool,
     /// Receiver of a line for each step of the run.
     pub progress: ProgressLines,
+    /// Names and values of the flags for the output, which the command for a deciding run repeats.
+    pub output_flags: Vec<(&'static str, String)>,
+}
+
+impl TestOptions {
+    /// Reports whether the author says that the seal's service cannot rotate its key.
+    pub(crate) fn has_fixed_key(&self) -> bool {
+        self.rotate_command.as_deref() == Some("none")
+    }
+
+    /// Returns the shell command that rotates the key of a seal.
+    pub(crate) fn rotation(&self) -> Option<&str> {
+        self.rotate_command.as_deref().filter(|_| !self.has_fixed_key())
+    }
+
+    /// Returns the class of the run. `suite` has the selected cases, and the class from the
+    /// environment variables.
+    pub(crate) fn class_of_run(&self, suite: &Options) -> Result<Class> {
+        if let Some(word) = &self.class {
+            return word.parse().map_err(|error| Error::new(format!("-class={word}: {error}")));
+        }
+        if env::var("CONFORMANCE_CLASS").is_ok_and(|word| word.parse::<Class>().is_ok()) {
+            return Ok(suite.class);
+        }
+
+        // A run that cannot say "yes" may be quick. But a seed repeats a case only in the same class.
+        let cannot_decide = self.volatile || (!suite.only.is_empty() && self.seed.is_none());
+        Ok(if cannot_decide { suite.class } else { Class::Full })
+    }
 }

@@ -94,12 +94,13 @@ fn plugins_of(server: &TestServer) -> Vec<u64> {
 fn the_wrappers_of_openbao_pass_the_conformance_suite() {
     for argument in ["plain", "envelope"] {
         let config = local_plugin(argument) + &local_seal("A");
-        let (is_ok, text) = run(&config, &["plugin", "test"], &["local"]);
+        let (is_ok, text) = run(&config, &["plugin", "test", "-class=quick"], &["local"]);
         assert!(is_ok && text.contains(" 0 failed") && text.contains("K03 pass"), "{text}");
     }
     let kms = Vault::with_transit("");
     let config = transit_plugin("\"envelope\"", "*:*") + &transit_seal(&kms);
-    let (is_ok, text) = run(&config, &["plugin", "test", "-address-setting=address"], &["transit"]);
+    let command = ["plugin", "test", "-class=quick", "-address-setting=address"];
+    let (is_ok, text) = run(&config, &command, &["transit"]);
     assert!(is_ok && text.contains(" 0 failed") && text.contains("K07 pass"), "{text}");
 }
 

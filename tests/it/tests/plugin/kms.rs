@@ -42,7 +42,7 @@ fn network_faults_of_a_component() {
 fn an_older_seal_without_maybe_applied_passes_with_a_warning() {
     passes(
         "tests/contracts/wit-0.2/seal-rust-http.wasm",
-        &["K21 excused", "only a warning", "Fit for one node: not shown"],
+        &["K21 excused", "only a warning", "Fit for one node: not yet known"],
     );
 }
 

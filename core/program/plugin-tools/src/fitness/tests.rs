@@ -2,89 +2,139 @@
 
 use std::time::Duration;
 
-use conformance::{Case, CaseOutcome, Class, Options, Report};
+use conformance::{Case, CaseOutcome, Class, Lack, Options, Report};
 use plugin_api::Capabilities;
 
-use super::{Facts, of};
+use super::{Facts, Invocation, of};
+use crate::{subject::Target, test_options::TestOptions};
 
-const SERVICE: Facts = Facts {
-    is_volatile: false,
-    has_service: true,
-    is_partial: false,
-    is_local: false,
-    lacks_kill: false,
-};
-const STORAGE: &str = "D01 D03 S05 F05 F15 D05 H13 H14 H15 H17";
+const SERVICE: Facts = Facts { has_service: true, is_local: false, lacks_kill: false };
+const STORAGE: &str = "D01 S05 F05 D05 H13 H15 R01";
+const SEAL: &str = "K07 K20 R01";
+const ONE_NODE: &str = "Fit for one node: yes";
+const CLUSTER: &str = "Fit for a cluster: yes";
 
-/// Returns a report of these cases. `?` after an ID marks a skipped case, `!` a failed one, and `~`
-/// an excused one.
+/// Returns the report of a deciding run in which these cases have passed.
 async fn report(contract: &str, cases: &str) -> Report {
-    let options = Options { only: vec!["none".into()], ..Options::of(Class::Quick) };
+    let options = Options::of(Class::Full);
     let mut report = conformance::run_case(&options, "X01", "", async { Ok(()) }).await;
     report.contract = contract.to_owned();
     let capabilities = Capabilities::basic().with_batches(10, 1_000).with_checks();
     report.capabilities = contract.contains("storage").then_some(capabilities);
-    for word in cases.split(' ') {
-        let (id, mark) = word.split_at(3);
-        let outcome = match mark {
-            "?" => CaseOutcome::Skip(String::new()),
-            "!" => CaseOutcome::Fail(String::new()),
-            "~" => CaseOutcome::Excused { why: String::new(), reason: String::new() },
-            _ => CaseOutcome::Pass,
-        };
-        report.cases.push(Case {
-            id: id.to_owned().leak(),
-            title: "",
-            outcome,
-            time: Duration::ZERO,
-        });
-    }
+
+    report.cases.extend(cases.split(' ').map(|id| Case {
+        id: id.to_owned().leak(),
+        title: "",
+        outcome: CaseOutcome::Pass,
+        time: Duration::ZERO,
+    }));
     report
 }
 
-fn assert_says(report: &Report, facts: Facts, lines: &[&str]) {
-    let text = of(report, facts).to_string();
-    for line in lines {
-        assert!(text.lines().any(|found| found.starts_with(line)), "no {line:?} in {text}");
+/// Returns a copy of a report in which one case has another outcome.
+fn with(report: &Report, id: &str, outcome: CaseOutcome) -> Report {
+    let mut report = report.clone();
+    report.cases.iter_mut().find(|case| case.id == id).unwrap().outcome = outcome;
+    report
+}
+
+fn lacking(report: &Report, id: &str, lack: Lack) -> Report {
+    with(report, id, CaseOutcome::Skip(lack.reason().into()))
+}
+
+fn verdict(report: &Report, facts: Facts, options: &TestOptions) -> String {
+    let target = Target { name: "my store.so".into(), config: None, bundled: Default::default() };
+    of(report, facts, &Invocation { target: &target, options }).to_string()
+}
+
+#[track_caller]
+fn assert_has(text: &str, parts: &[&str]) {
+    for part in parts {
+        assert!(text.contains(part), "no {part:?} in {text}");
+    }
+}
+
+#[track_caller]
+fn assert_says(report: &Report, facts: Facts, parts: &[&str]) {
+    assert_has(&verdict(report, facts, &TestOptions::default()), parts);
+}
+
+#[tokio::test]
+async fn only_a_deciding_run_says_yes() {
+    let whole = report("storage,ha-lock", &format!("{STORAGE} N01")).await;
+    assert_says(&whole, SERVICE, &[ONE_NODE, CLUSTER, "Not tested: a loss of power"]);
+    assert_says(&Report { class: Class::Soak, ..whole.clone() }, SERVICE, &[ONE_NODE, CLUSTER]);
+
+    let unknown = ["one node: not yet known", "a cluster: not yet known", " -class=full "];
+    assert_says(&Report { class: Class::Quick, ..whole.clone() }, SERVICE, &unknown);
+    assert_says(&Report { is_partial: true, ..whole.clone() }, SERVICE, &unknown);
+    assert_says(&whole, Facts { lacks_kill: true, ..SERVICE }, &unknown);
+
+    let volatile = TestOptions { volatile: true, ..TestOptions::default() };
+    assert_has(&verdict(&whole, SERVICE, &volatile), &["one node: no,", "a cluster: no,"]);
+}
+
+#[tokio::test]
+async fn any_skip_withholds_yes_unless_the_case_is_not_required() {
+    let whole = report("storage,ha-lock", &format!("{STORAGE} N01")).await;
+    let skip = |id, why: &str| with(&whole, id, CaseOutcome::Skip(why.into()));
+
+    for id in ["X01", "R01"] {
+        let line = format!("one node: not yet known, because the run lacks {id} (no time)\n");
+        assert_says(&skip(id, "no time"), Facts::default(), &[&line]);
+    }
+    assert_says(&skip("X01", "no checks (not required)"), SERVICE, &[ONE_NODE, CLUSTER]);
+    assert_says(&skip("H15", "no time"), SERVICE, &[ONE_NODE, "a cluster: not yet known"]);
+}
+
+#[tokio::test]
+async fn only_a_provider_with_a_service_needs_its_faults() {
+    let whole = report("storage", STORAGE).await;
+    for (id, lack, name) in [
+        ("F05", Lack::Network, "faults of the network"),
+        ("D05", Lack::Crash, "a crash of the service"),
+    ] {
+        let report = lacking(&whole, id, lack);
+        let line = format!("one node: not yet known, because the run lacks {name}\n");
+
+        assert_says(&report, SERVICE, &[&line]);
+        assert_says(&report, Facts::default(), &[ONE_NODE]);
     }
 }
 
 #[tokio::test]
-async fn a_use_needs_all_its_faults() {
-    let whole = report("storage,ha-lock", &format!("{STORAGE} N01")).await;
-    assert_says(&whole, SERVICE, &["Fit for one node: yes", "Fit for a cluster: yes"]);
-    assert_says(&whole, SERVICE, &["Not tested: a loss of power"]);
-    assert_says(&whole, Facts { is_partial: true, ..SERVICE }, &["Fit for one node: not shown"]);
-    assert_says(&whole, Facts { is_volatile: true, ..SERVICE }, &["Fit for one node: no,"]);
+async fn real_servers_must_have_used_the_provider() {
+    let line = "one node: not yet known, because the run lacks a real server";
+    assert_says(&report("storage", "D01").await, SERVICE, &[line]);
+    assert_says(&report("seal", "K07").await, SERVICE, &[line]);
 
-    let lines = ["Fit for one node: yes", "Fit for a cluster: not shown", "Not tested: three real"];
-    assert_says(&report("storage,ha-lock", STORAGE).await, SERVICE, &lines);
-    let without_crash = report("storage", &STORAGE.replace("D05", "D05?")).await;
-    let lines = [
-        "Fit for one node: not shown, because the run lacks a crash of the service",
-        "Not tested: a crash of the service; add -kill-command",
-    ];
-    assert_says(&without_crash, SERVICE, &lines);
-    assert_says(&without_crash, Facts::default(), &["Fit for one node: yes"]);
+    let line = "a cluster: not yet known, because the run lacks three real nodes";
+    assert_says(&report("storage", STORAGE).await, SERVICE, &[ONE_NODE, line]);
+    assert_says(&report("ha-lock", "H01").await, SERVICE, &[line]);
+    assert_says(&report("ha-lock", "H01 N01").await, SERVICE, &[CLUSTER]);
 }
 
 #[tokio::test]
 async fn failures_count_for_the_uses_that_they_affect() {
-    let lock = report("storage,ha-lock", &STORAGE.replace("H15", "H15!")).await;
-    assert_says(&lock, SERVICE, &["Fit for one node: yes", "Fit for a cluster: no, because H15"]);
-    let excused = report("storage", &STORAGE.replace("F15", "F15~")).await;
-    assert_says(&excused, SERVICE, &["Fit for one node: no, because F15 failed"]);
+    let whole = report("storage,ha-lock", STORAGE).await;
+    let lock = with(&whole, "H15", CaseOutcome::Fail(String::new()));
+    assert_says(&lock, SERVICE, &[ONE_NODE, "a cluster: no, because H15"]);
+
+    let excused = CaseOutcome::Excused { why: String::new(), reason: String::new() };
+    assert_says(&with(&whole, "F05", excused), SERVICE, &["one node: no, because F05 failed"]);
 }
 
 #[tokio::test]
 async fn a_storage_without_batches_and_checks_serves_a_cluster_behind_the_write_gate() {
     let mut report = report("storage", &format!("{STORAGE} N01")).await;
-    let names_gate = |report: &Report, facts| of(report, facts).to_string().contains("write gate");
+    let names_gate = |report: &Report, facts| {
+        verdict(report, facts, &TestOptions::default()).contains("write gate")
+    };
     assert!(!names_gate(&report, SERVICE));
 
     for capabilities in [Capabilities::basic(), Capabilities::basic().with_checks()] {
         report.capabilities = Some(capabilities);
-        assert_says(&report, SERVICE, &["Fit for one node: yes", "Fit for a cluster: yes"]);
+        assert_says(&report, SERVICE, &[ONE_NODE, CLUSTER]);
         assert!(names_gate(&report, SERVICE));
         assert!(!names_gate(&report, Facts { is_local: true, ..SERVICE }));
     }
@@ -92,46 +142,55 @@ async fn a_storage_without_batches_and_checks_serves_a_cluster_behind_the_write_
 
 #[tokio::test]
 async fn one_of_several_seals_must_report_an_outage() {
-    assert_says(
-        &report("seal", "K07 K16 K17").await,
-        SERVICE,
-        &["Fit for one of several seals: yes"],
-    );
-    let lines = ["Fit for one node: yes", "Fit for one of several seals: not shown"];
-    assert_says(&report("seal", "K07? K16 K17").await, SERVICE, &lines);
+    let whole = report("seal", SEAL).await;
+    assert_says(&whole, SERVICE, &["several seals: yes"]);
+
+    let cached = lacking(&whole, "K07", Lack::SealOutage);
+    assert_says(&cached, SERVICE, &[ONE_NODE, "several seals: not yet known"]);
 }
 
 #[tokio::test]
-async fn a_clustered_storage_needs_three_nodes_but_no_second_instance() {
-    for (nodes, line) in [
-        ("", "Fit for a cluster: not shown, because the run lacks three real nodes"),
-        ("", "Not tested: three real nodes under faults; add -cluster"),
-        (" N01 N02 N03 N04", "Fit for a cluster: yes"),
-        (" N01 N02 N03! N04", "Fit for a cluster: no, because N03 failed"),
-    ] {
-        let mut report = report("storage,ha-lock", &format!("D01 S05? H13? H20?{nodes}")).await;
-        report.capabilities.as_mut().unwrap().clustered = true;
+async fn a_seal_needs_a_rotation_unless_its_key_is_fixed() {
+    let report = lacking(&report("seal", SEAL).await, "K20", Lack::Rotation);
+    let parts = ["lacks a rotation of the key", r#" -rotate-command="${ROTATE_COMMAND:?}" "#];
+    assert_says(&report, SERVICE, &parts);
+    assert_says(&report, Facts::default(), &[ONE_NODE]);
 
-        assert_says(&report, Facts::default(), &[line, "Not tested: a network partition"]);
+    let fixed = TestOptions { rotate_command: Some("none".into()), ..TestOptions::default() };
+    assert_has(&verdict(&report, SERVICE, &fixed), &[ONE_NODE, " -rotate-command=none "]);
+}
+
+#[tokio::test]
+async fn only_a_shared_provider_needs_a_second_instance() {
+    let whole = report("storage,ha-lock", &format!("{STORAGE} N01")).await;
+    for id in ["S05", "H13"] {
+        let mut report = lacking(&whole, id, Lack::SecondInstance);
+        assert_says(&report, SERVICE, &[ONE_NODE, "a cluster: no, because no second instance"]);
+
+        report.capabilities.as_mut().unwrap().clustered = true;
+        assert_says(&report, SERVICE, &[CLUSTER, "Not tested: a network partition"]);
     }
 }
 
 #[tokio::test]
-async fn a_storage_needs_a_kill() {
-    let report = report("storage", STORAGE).await;
-    let lines = ["Fit for one node: not shown, because the run lacks a kill", "Not tested: a kill"];
-    assert_says(&report, Facts { lacks_kill: true, ..SERVICE }, &lines);
-    assert!(!of(&report, SERVICE).to_string().contains("a kill of"));
-}
+async fn the_deciding_command_adds_what_is_missing_and_repeats_no_password() {
+    let report = Report { is_partial: true, ..report("storage", STORAGE).await };
+    let options = TestOptions {
+        only: vec!["S".into()],
+        ttl: Some(Duration::from_secs(5)),
+        stop_command: Some("admin -phunter2 stop".into()),
+        start_command: Some("/bin/sh".into()),
+        output_flags: vec![("report", "my report".into())],
+        ..TestOptions::default()
+    };
+    let flags = concat!(
+        r#"-class=full -ttl=5s -address-setting="${ADDRESS_SETTING:?}" "#,
+        r#"-stop-command="${STOP_COMMAND:?}" -kill-command="${KILL_COMMAND:?}" "#,
+        "-start-command=/bin/sh"
+    );
 
-#[tokio::test]
-async fn three_nodes_are_advised_only_for_shared_data() {
-    let shared = report("storage", STORAGE).await;
-    let exclusive = report("storage", &STORAGE.replace("S05", "S05?")).await;
-    let advises =
-        |report: &Report, facts: Facts| of(report, facts).to_string().contains("-cluster");
-    assert!(advises(&shared, SERVICE));
-    assert!(!advises(&shared, Facts { is_local: true, ..SERVICE }));
-    assert!(!advises(&shared, Facts { is_volatile: true, ..SERVICE }));
-    assert!(!advises(&exclusive, SERVICE));
+    let end = "-report='my report' 'my store.so'\n";
+    let one_node = format!(" plugin test {flags} {end}");
+    let cluster = format!(r#" plugin test -config="${{CONFIG:?}}" {flags} -cluster {end}"#);
+    assert_has(&verdict(&report, SERVICE, &options), &[&one_node, &cluster]);
 }

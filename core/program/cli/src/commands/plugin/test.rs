@@ -13,7 +13,11 @@ use crate::progress::Progress;
 
 const FLAGS: &[Flag] = &[
     super::CONFIG,
-    Flag::text("class", "The length of the run: quick, full or soak. The default is quick."),
+    Flag::text(
+        "class",
+        "The length of the run: quick, full or soak. A quick run cannot give the verdict \"yes\". \
+         The default is full, or quick with -volatile, and with -only unless -seed is set.",
+    ),
     Flag::text("seed", "The seed of an earlier run, to repeat it."),
     Flag::boolean("list", "List the cases instead of running them. FILE is then optional."),
     Flag::list("only", "The cases (S01) or groups (S) to run."),
@@ -57,7 +61,8 @@ const FLAGS: &[Flag] = &[
     Flag::text(
         "rotate-command",
         "A shell command that rotates a seal's key, and waits until the new version is in use. \
-         With it, the suite tests that older blobs still decrypt.",
+         With it, the suite tests that older blobs still decrypt. Use \"none\" if the service \
+         cannot rotate keys.",
     ),
     Flag::text(
         "disable-command",
@@ -97,12 +102,18 @@ pub(super) const COMMAND: Command = Command {
             \"unsupported\" for the rest.\n\n\
             The exit code is 0 if the provider conforms, 2 if it does not, and 1 if it could not \
             be tested. The report lists what was not tested, and ends with its verdict: the uses \
-            that the provider qualifies for. Without -cluster, the suite writes only under \
-            conformance/. It removes its keys.\n\n\
+            that the provider qualifies for. If the run cannot decide a use, the report gives \
+            the command that can.\n\n\
+            The suite writes only under conformance/, unless the storage is empty: then a full run \
+            also starts a real server on it. The suite removes its keys.\n\n\
             Progress and the plugin's log appear on standard error.",
     examples: &[
         ("Test a plugin:", "strongroom plugin test -config=test.hcl ./mystore.so"),
-        ("Repeat a failed case:", "strongroom plugin test -seed=42 -only=C03 ./mystore.so"),
+        ("Test it quickly:", "strongroom plugin test -config=test.hcl -class=quick ./mystore.so"),
+        (
+            "Repeat a failed case:",
+            "strongroom plugin test -class=full -seed=42 -only=C03 ./mystore.so",
+        ),
         (
             "Test with service crashes and three nodes:",
             "strongroom plugin test -config=test.hcl -address-setting=address -cluster \
@@ -165,6 +176,7 @@ fn list(args: &Args, options: &TestOptions) -> Outcome {
 fn options(args: &Args) -> Outcome<TestOptions> {
     let text = |name: &str| args.flags.text(name).map(str::to_owned);
     let exceptions = args.flags.pairs("except").into_iter();
+    let output_flags = ["report", "junit", "format"].into_iter();
 
     Ok(TestOptions {
         class: text("class"),
@@ -186,6 +198,7 @@ fn options(args: &Args) -> Outcome<TestOptions> {
         no_service: args.flags.is("no-service"),
         cluster: args.flags.is("cluster"),
         progress: ProgressLines::default(),
+        output_flags: output_flags.filter_map(|name| Some((name, text(name)?))).collect(),
     })
 }
 
