@@ -19,3 +19,4 @@ mod services;
 mod tang;
 mod tpm;
 mod variables;
+mod verdicts;

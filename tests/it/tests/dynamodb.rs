@@ -19,6 +19,11 @@ impl Dynamodb {
         Self(Emulation::start("plugins/storage-dynamodb/tests/proxy.py", &[]))
     }
 
+    /// Returns the address of the proxy, as `host:port`.
+    pub(crate) fn address(&self) -> String {
+        self.0.address()
+    }
+
     /// Returns a stanza with the HA lock, and with the IAM policy of the manual.
     pub(crate) fn stanza(&self) -> String {
         self.stanza_for("server", "")

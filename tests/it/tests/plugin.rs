@@ -18,6 +18,7 @@ mod server_lock;
 mod stanzas;
 mod suite;
 pub(crate) mod tutorial;
+pub(crate) mod verdicts;
 
 use std::{fs, path::Path};
 
@@ -25,7 +26,6 @@ use client::InitRequest;
 use serde_json::{Value, json};
 
 use crate::{
-    cluster::store::{Store, StoreKind},
     plugin::{
         kms::Kms,
         projects::{BuiltPlugin, Lang, Projects, ask_server},
@@ -372,10 +372,13 @@ fn bundled_providers_are_tested_by_their_label() {
     let tested = projects.plugin("test -volatile -only=S,L inmem").exits(0).prints(&["0 failed"]);
     assert!(tested.err.contains("\nS02 deleting a missing key succeeds\n"), "{}", tested.err);
     fs::write(projects.path("f.hcl"), "storage \"file\" { path = \"data\" }\n").unwrap();
-    projects
-        .plugin("test -config=f.hcl -only=S,D,Y01 file")
-        .exits(0)
-        .prints(&["D01 pass", "Y01 pass"]);
+    projects.plugin("test -config=f.hcl -only=S,D,Y01 file").exits(0).prints(&[
+        "D01 pass",
+        "Y01 pass",
+        "class quick",
+        "-config=f.hcl -class=full ",
+    ]);
+    projects.plugin("test -config=f.hcl -only=S01 -seed=1 file").prints(&["class full"]);
     projects.plugin("bench -n=20 inmem").exits(0).prints(&["p50"]);
 }
 
@@ -470,21 +473,4 @@ fn invalid_components_are_refused() {
                 .prints(&["strongroom:plugin/"]);
         }
     }
-}
-
-#[tokio::test]
-#[ignore = "slow: tests/run full runs it"]
-async fn three_nodes_use_a_provider_and_leave_no_data() {
-    let (projects, store) = (Projects::new(), Store::start(StoreKind::Etcd).await);
-    // Without `sync = false`, the nodes would bypass their proxies.
-    let stanza = store.stanza("storage").replace("ha_enabled", "sync = false\n ha_enabled");
-    fs::write(projects.path("c.hcl"), &stanza).unwrap();
-    let tested =
-        projects.plugin("test -config=c.hcl -address-setting=address -cluster -only=S01 etcd");
-    tested.exits(0).prints(&["N01 pass", "N01 all nodes are killed", "6 faults are linearizable"]);
-
-    // A server can be initialized in the storage, and the command then refuses it.
-    let server = TestServer::with_config(&format!("{stanza}disable_clustering = true\n")).await;
-    server.client(None).init(&InitRequest::shamir(1, 1)).await.unwrap();
-    projects.plugin("test -config=c.hcl -cluster etcd").exits(1).prints(&["already contains"]);
 }

@@ -6,7 +6,7 @@ The first line of the output contains the port. One port on 127.0.0.1 serves eve
 
 - It is an HTTPS proxy (HTTPS_PROXY), which answers for all hosts itself. So clients use the real
   names, such as https://my-vault.vault.azure.net, and need no other settings. DIR/ca.pem contains
-  the certificate authority.
+  the certificate authority. A client may also begin with TLS, without CONNECT.
 - http://127.0.0.1:PORT has the managed-identity endpoints: of virtual machines (use it as
   AZURE_POD_IDENTITY_AUTHORITY_HOST), of App Service at /msi/token, and of Azure Arc at /arc/token
   (IDENTITY_ENDPOINT). The challenges of Azure Arc are files in DIR/tokens.
@@ -36,6 +36,7 @@ import hashlib
 import hmac
 import json
 import secrets
+import socket
 import ssl
 import threading
 import time
@@ -55,6 +56,8 @@ TENANT = "11111111-2222-3333-4444-555555555555"
 OAEP = padding.OAEP(padding.MGF1(hashes.SHA256()), hashes.SHA256(), None)
 KEY_OPERATIONS = ["encrypt", "decrypt", "sign", "verify", "wrapKey", "unwrapKey"]
 TOKEN_SECONDS = 3599
+# The first byte that a TLS client sends.
+TLS_HANDSHAKE = b"\x16"
 STACK_HUB = ".azurestack.external"
 STACK_HUB_VERSIONS = ("2016-10-01", "7.0", "7.1")
 
@@ -367,11 +370,17 @@ def operate(action, version, body):
 
 
 class Handler(BaseHTTPRequestHandler):
-    """A connection: plain HTTP, or TLS after the request CONNECT of a proxy."""
+    """A connection: plain HTTP, or TLS from the start or after the request CONNECT of a proxy."""
 
     protocol_version = "HTTP/1.1"
     disable_nagle_algorithm = True
     wbufsize = -1
+
+    def setup(self):
+        is_plain = not isinstance(self.request, ssl.SSLSocket)
+        if is_plain and self.request.recv(1, socket.MSG_PEEK) == TLS_HANDSHAKE:
+            self.request = self.server.tls.wrap_socket(self.request, server_side=True)
+        super().setup()
 
     def do_CONNECT(self):
         self.send_response(200, "Connection established")

@@ -18,6 +18,7 @@ NAMES = [
     "*.vault.azure.cn",
     "*.vault.local.azurestack.external",
     "*.managedhsm.azure.net",
+    "vault-kv-0000.localhost",
 ]
 
 

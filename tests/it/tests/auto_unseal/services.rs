@@ -24,7 +24,7 @@ enum Backend {
 /// A running service, and the configuration with which a server reaches it through a proxy.
 pub(super) struct Service {
     backend: Backend,
-    link: Proxy,
+    pub(super) link: Proxy,
     pub(super) stanza: String,
     pub(super) variables: Variables,
     /// Text that no log may contain.
@@ -61,7 +61,7 @@ impl Service {
         Self { backend: Backend::Google(kms), link, stanza, variables, secret: "canary".into() }
     }
 
-    fn rotate(&self) {
+    pub(super) fn rotate(&self) {
         match &self.backend {
             Backend::Transit(vault) => vault.write("transit/keys/unseal/rotate", &json!({})),
             Backend::Google(kms) => kms.control(&json!({ "versions": ["ENABLED", "ENABLED"] })),

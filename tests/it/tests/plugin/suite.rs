@@ -1,6 +1,6 @@
 //! Tests of `plugin test -list`, and of `plugin test -cluster` on a clustered storage backend.
 
-use std::{fs, process::Command};
+use std::process::Command;
 
 use serde_json::Value;
 
@@ -33,19 +33,6 @@ fn the_list_has_the_cases_of_a_run() {
 
     projects.plugin("test -list -only=X").exits(1).prints(&["matches no case"]);
     projects.plugin("test").exits(1).prints(&["give a plugin file"]);
-}
-
-#[test]
-#[ignore = "slow: tests/run full runs it"]
-fn three_nodes_of_bundled_raft_leave_the_configured_directory_alone() {
-    let projects = Projects::new();
-    fs::create_dir(projects.path("data")).unwrap();
-    fs::write(projects.path("c.hcl"), "storage \"raft\" { path = \"data\" }\n").unwrap();
-
-    let line = "VAULT_RAFT_PATH=data strongroom plugin test -config=c.hcl -cluster -only=N04 raft";
-    projects.shell(".", line).exits(0).prints(&["N04 pass"]);
-
-    assert_eq!(fs::read_dir(projects.path("data")).unwrap().count(), 0);
 }
 
 #[test]
