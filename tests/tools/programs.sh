@@ -5,8 +5,6 @@ NEEDS_NODE="needs Node.js 20 and npm: put them into PATH, or install micromamba 
 NEEDS_PYTHON="needs Python: sudo apt-get install --no-install-recommends python3 python3-venv"
 # The commit of release 0.6.0. Rolling upgrades start from it, and its manual and its Rust interfaces must keep working.
 LAST_RELEASE=9bd2f78a
-# The exceptions, as cargo-semver-checks names them. Each has an upgrade step in the changelog.
-REMOVED_FROM_PLUGIN_API='method changes of trait Storage|method random of trait Seal|field changes of struct Capabilities|struct plugin_api::(storage::)?Changes'
 # The commits of releases 0.2.0 to 0.5.0. They write the data for upgrades with all nodes stopped.
 OLDER_RELEASES=(493be298 809f4b12 47d6f30b 1b0b551c)
 
