@@ -5,6 +5,7 @@ mod connections;
 mod contracts;
 mod diagnosis;
 mod go;
+mod http_client;
 mod installed;
 mod instances;
 pub(crate) mod kms;
@@ -47,8 +48,8 @@ async fn check_in(projects: Projects, kind: &str, lang: Lang) {
         return;
     }
     let mut built = projects.build(kind, lang);
-    // The seal in Python needs a KMS. Its template contains a small one.
-    let kms = (kind == "seal" && lang == Lang::Python).then(Kms::start);
+    // These seals need a KMS. Their templates contain a small one.
+    let kms = (kind == "seal" && matches!(lang.word(), "python" | "rust")).then(Kms::start);
     if let Some(kms) = &kms {
         let path = projects.path(&built.name).join("test.hcl");
         let config = fs::read_to_string(&path).unwrap();

@@ -104,7 +104,7 @@ fn test_config(folder: &Path, report: Report<'_>) -> Option<Config> {
 }
 
 /// Recognizes the language of a project by its files. The first match counts.
-fn detect_language(folder: &Path) -> Result<Language> {
+pub(crate) fn detect_language(folder: &Path) -> Result<Language> {
     let has = |name: &str| folder.join(name).is_file();
 
     if has("Cargo.toml") {
@@ -183,9 +183,9 @@ fn build_go(folder: &Path, target: &str, report: Report<'_>) -> Result<PathBuf> 
     // Go runs the linker in a temporary folder.
     let script = fs::canonicalize(folder.join("sdk/exports.map")).map_err(|error| {
         Error::new(format!(
-            "{}/sdk/exports.map: {error}; copy the folder sdk from a project of \"strongroom plugin \
-             new -lang=go\"",
-            folder.display()
+            "{}/sdk/exports.map: {error}; restore the SDK with: {}",
+            folder.display(),
+            sdk_version::update_command(folder)
         ))
     })?;
     let script = script.display().to_string();

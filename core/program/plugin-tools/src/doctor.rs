@@ -5,7 +5,7 @@ mod programs;
 use std::path::Path;
 
 use config::Config;
-use plugin_host::{Catalog, PluginSpec, SandboxGrant};
+use plugin_host::{Catalog, LoadError, PluginSpec, SandboxGrant};
 use serde_json::{Deserializer, Value, json};
 
 use crate::{
@@ -176,6 +176,9 @@ fn check_loading(
         .map(|error| match error.missing_grant() {
             // Without a stanza, the grants are not known yet.
             Some(_) if !has_stanza => note(error.to_string()),
+            _ if matches!(error, LoadError::UnsupportedContract { .. }) => problem(format!(
+                "{error}; \"strongroom plugin update\" updates the SDK in the plugin's project"
+            )),
             _ => problem(error.to_string()),
         })
         .collect();

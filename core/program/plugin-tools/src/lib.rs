@@ -4,6 +4,7 @@
 //! [`test()`] runs the conformance suite on the result. [`inspect`] and [`diagnose`] read a built
 //! file without running it, [`bench()`] measures the calls of a provider, and [`list()`] finds
 //! providers. [`push`] and [`install`] move a file through an OCI registry.
+//! [`update()`] replaces a project's copy of the SDK.
 //! [`NewPlugin`] describes the project to create, and [`Target`] selects the provider to
 //! test or measure. A test run takes [`TestOptions`] and returns a [`Report`].
 //!
@@ -40,6 +41,7 @@ mod test;
 mod test_command;
 mod test_options;
 mod tool;
+mod update;
 
 pub use conformance::{ListedCase, ProgressLines, Report};
 
@@ -55,4 +57,5 @@ pub use crate::{
     subject::Target,
     test::{list_cases, test},
     test_options::TestOptions,
+    update::{FileChange, UpdatedSdk, update},
 };

@@ -81,17 +81,17 @@ pub fn create(plugin: &NewPlugin) -> Result<NewProject> {
     fs::create_dir_all(&folder)
         .map_err(|error| Error::new(format!("{}: {error}", folder.display())))?;
     let steps = steps(&folder, &name, kind, language)?;
-    for (path, content) in files {
+    for (path, content) in files.into_iter().filter(|it| !sdk_version::contains(language, it.0)) {
         let content = fill_placeholders(&content, &name, sdk);
         write(&folder.join(path), &content.replace("{{steps}}", &steps.join("\n")))?;
     }
     if language == Language::Rust {
-        add_sdk(&folder, tree.as_deref())?;
+        add_lock_file(&folder, tree.as_deref())?;
     }
-    // `plugin build` compares this record with its own SDK, and warns of an outdated copy.
     if tree.is_none() {
-        let (path, version) = sdk_version::record(language);
-        write(&folder.join(path), &version)?;
+        let mut copy =
+            sdk_version::files(language).into_iter().chain(sdk_version::records(language));
+        copy.try_for_each(|(path, content)| write(&folder.join(path), &content))?;
     }
 
     // A name that begins with a hyphen would be an option of `cd`.
@@ -141,8 +141,8 @@ fn source_tree(folder: &Path) -> Result<PathBuf> {
     })
 }
 
-/// Writes the lock file of a project in Rust, and a copy of the SDK unless it uses a source tree.
-fn add_sdk(project: &Path, tree: Option<&Path>) -> Result<()> {
+/// Writes the lock file of a project in Rust.
+fn add_lock_file(project: &Path, tree: Option<&Path>) -> Result<()> {
     // The SDK was tested with these versions. Cargo removes those that the project does not use.
     let lock = project.join("Cargo.lock");
     if let Some(tree) = tree {
@@ -150,9 +150,7 @@ fn add_sdk(project: &Path, tree: Option<&Path>) -> Result<()> {
         let copied = fs::copy(&source, lock).map(drop);
         return copied.map_err(|error| Error::new(format!("{}: {error}", source.display())));
     }
-    write(&lock, sdk::LOCK)?;
-    let folder = project.join(sdk::FOLDER);
-    sdk::files().try_for_each(|(path, content)| write(&folder.join(path), &content))
+    write(&lock, sdk::LOCK)
 }
 
 /// Replaces the placeholders of a template, and the name of the example plugin from which it comes.
@@ -184,8 +182,8 @@ fn steps(folder: &Path, name: &str, kind: ProjectKind, language: Language) -> Re
     }
     steps.push("strongroom plugin build");
 
-    // The seal in Python calls a key service; the project contains a small one for tests.
-    if kind == ProjectKind::Seal && language == Language::Python {
+    // These seals call a key service; the project contains a small one for tests.
+    if kind == ProjectKind::Seal && matches!(language, Language::Python | Language::Rust) {
         steps.push("python3 kms.py &");
     }
 

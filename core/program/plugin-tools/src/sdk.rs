@@ -1,5 +1,5 @@
 //! The Rust SDK that the program contains: the crates `plugin-api` and `conformance`, and the WIT
-//! files. `plugin new` copies it into a project, which then needs only crates.io.
+//! files. `plugin new` and `plugin update` copy it into a project, which then needs only crates.io.
 //!
 //! The files have the same paths as in the repository. `build.rs` lists them.
 

@@ -152,19 +152,6 @@ pub(crate) fn source(kind: ProjectKind, lang: Language) -> &'static str {
     }
 }
 
-/// Returns the dependencies of the Rust provider besides the SDK, as lines of `Cargo.toml`.
-fn dependencies(kind: ProjectKind) -> &'static str {
-    match kind {
-        ProjectKind::Storage | ProjectKind::HaLock | ProjectKind::StorageAndLock => "",
-        ProjectKind::Seal => {
-            "# The cipher of the example and the format of its key. Remove both when your KMS \
-             encrypts.\n\
-             chacha20poly1305 = \"0.10\"\n\
-             hex = \"0.4\"\n"
-        }
-    }
-}
-
 /// Returns the kinds for the manifest, as the elements of a JSON array.
 fn manifest_kinds(kind: ProjectKind) -> &'static str {
     match kind {
@@ -178,9 +165,8 @@ fn manifest_kinds(kind: ProjectKind) -> &'static str {
 pub(crate) fn files(kind: ProjectKind, lang: Language) -> Result<Vec<(&'static str, String)>> {
     let specific = specific_files(kind, lang).iter().copied();
     let complete = |(path, content): File| {
-        let content = edits::apply(kind, lang, path, content)?
-            .replace("{{dependencies}}", dependencies(kind))
-            .replace("{{kinds}}", manifest_kinds(kind));
+        let content =
+            edits::apply(kind, lang, path, content)?.replace("{{kinds}}", manifest_kinds(kind));
         Ok((path, content))
     };
     common_files(kind, lang).chain(specific).map(complete).collect()
@@ -198,7 +184,7 @@ pub(crate) fn common_files(kind: ProjectKind, lang: Language) -> impl Iterator<I
     let test = match (kind, lang) {
         (ProjectKind::Storage | ProjectKind::StorageAndLock, _) => template!("test-storage.hcl"),
         (ProjectKind::HaLock, _) => template!("test-ha-lock.hcl"),
-        (ProjectKind::Seal, Language::Python) => template!("python/test-seal.hcl"),
+        (ProjectKind::Seal, Language::Python | Language::Rust) => template!("python/test-seal.hcl"),
         (ProjectKind::Seal, _) => template!("test-seal.hcl"),
     };
     let readme = match lang {
@@ -228,6 +214,10 @@ fn specific_files(kind: ProjectKind, lang: Language) -> &'static [File] {
         ],
         (L::Rust, K::Seal) => &[
             ("src/lib.rs", template!("rust/seal.rs")),
+            ("src/http.rs", template!("rust/http.rs")),
+            ("src/http/native.rs", template!("rust/http/native.rs")),
+            ("src/http/wasi.rs", example!("seal-rust-http/src/http.rs")),
+            ("kms.py", template!("python/kms.py")),
             ("tests/conformance.rs", template!("rust/seal_test.rs")),
         ],
 

@@ -17,7 +17,7 @@ pub(crate) fn commands(folder: &Path, file: &Path, kinds: &[String]) -> Vec<Stri
     let relative = working_folder.and_then(|folder| file.strip_prefix(folder).ok());
     let file = shell_word(&relative.map_or_else(|| file.to_owned(), |it| Path::new(".").join(it)));
 
-    // The seal in Python calls a key service, and its project contains a small one for tests.
+    // The project of a seal may contain a small key service for tests.
     let service = existing("kms.py").map(|path| format!("python3 {path} &"));
     service
         .into_iter()

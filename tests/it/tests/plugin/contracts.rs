@@ -130,6 +130,8 @@ async fn the_server_and_the_commands_name_an_unsupported_contract() {
             assert_ne!(output.code, 0, "{command}");
         }
 
+        projects.plugin(&format!("doctor {file}")).prints(&["\"strongroom plugin update\""]);
+
         // These commands only describe files, so they succeed.
         projects.plugin(&format!("info {file}")).exits(0).prints(&[error]);
         let list = format!("list -format=json -config={}", server.config().display());

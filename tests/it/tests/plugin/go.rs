@@ -101,7 +101,7 @@ fn the_built_file_does_not_depend_on_the_folder() {
     fs::rename(projects.path("a, b"), projects.path("a'b")).unwrap();
     projects.plugin("build a'b/lock").exits(1).prints(&["a path with quotes"]);
     fs::remove_dir_all(projects.path("a'b/lock/sdk")).unwrap();
-    projects.plugin("build a'b/lock").exits(1).prints(&["copy the folder sdk"]);
+    projects.plugin("build a'b/lock").exits(1).prints(&["strongroom plugin update"]);
     // A library in Go that does not use the SDK has its own rules.
     fs::write(projects.path("a'b/lock/Makefile"), "all:\n").unwrap();
     projects.plugin("build a'b/lock").exits(0).prints(&["make PLUGIN="]);

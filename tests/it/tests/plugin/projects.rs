@@ -190,6 +190,14 @@ impl Projects {
         })
     }
 
+    /// Gives a project in JavaScript the packages that `npm ci` would install.
+    pub(super) fn link_tools(&self, name: &str, lang: Lang) {
+        if lang == Lang::Js {
+            let modules = lang.tool().unwrap().ancestors().nth(2).unwrap().to_owned();
+            symlink(modules, self.path(name).join("node_modules")).unwrap();
+        }
+    }
+
     /// Creates a plugin project and builds it.
     pub(crate) fn build(&self, kind: &str, lang: Lang) -> BuiltPlugin {
         let (name, word) = (format!("{}-{}", lang.word(), kind.replace(',', "-")), lang.word());
@@ -197,10 +205,7 @@ impl Projects {
         let sdk = format!("-sdk={}", repository().display());
         let sdk = if self.is_optimised { "" } else { &sdk };
         self.plugin(&format!("new -kind={kind} -lang={word} {sdk} {name}")).exits(0);
-        if lang == Lang::Js {
-            let modules = lang.tool().unwrap().ancestors().nth(2).unwrap().to_owned();
-            symlink(modules, self.path(&name).join("node_modules")).unwrap();
-        }
+        self.link_tools(&name, lang);
         if lang.word() == "rust" && !self.is_optimised {
             // With the same versions, the project shares its dependencies with the other plugins.
             fs::copy(repository().join("Cargo.lock"), self.path(&name).join("Cargo.lock")).unwrap();

@@ -137,8 +137,9 @@ fn tests_share_code_through_the_testkit() {
         "plugins/examples/seal-azure-http/src/lib.rs",
         "tests/bench/src/bin/plugins.rs",
         "core/program/cli/examples/linked.rs",
-        // Compiles a file of a project template.
+        // These compile a file of a project template.
         "tests/it/tests/plugin/connections.rs",
+        "tests/it/tests/plugin/http_client.rs",
         // The same source is a test's module, a library and a component, which the testkit cannot be.
         "core/store/plugin-host/tests/boundary/main.rs",
         "tests/components/scripted/scripted-cluster/src/lib.rs",

@@ -10,6 +10,7 @@ mod new;
 mod registry;
 mod running;
 mod test;
+mod update;
 
 use std::path::PathBuf;
 
@@ -18,6 +19,7 @@ use terminal::{Args, Command, Flag};
 
 pub(super) const COMMANDS: &[Command] = &[
     new::COMMAND,
+    update::COMMAND,
     build::COMMAND,
     test::COMMAND,
     bench::COMMAND,

@@ -26,6 +26,24 @@ tokio = { version = "1", features = ["io-util", "net", "time"] }
 
 [dev-dependencies]"#;
 
+/// Adds the dependencies of a seal in Rust before those of the tests.
+const RUST_SEAL_DEPENDENCIES: &str = r#"base64 = "0.22"
+serde_json = "1"
+
+# For src/http/native.rs.
+[target.'cfg(not(target_family = "wasm"))'.dependencies]
+reqwest = { version = "0.13", default-features = false, features = ["rustls"] }
+
+# For src/http/wasi.rs.
+[target.'cfg(target_family = "wasm")'.dependencies]
+wasip2 = "1"
+
+[dev-dependencies]"#;
+
+/// The path of a component in Rust, for the `plugin` stanza in `test.hcl`.
+const RUST_COMPONENT_PATH: &str = r#"# Only a WASM component needs this stanza.
+  path = "target/wasm32-wasip2/release/strongroom_plugin_{{name_}}.wasm""#;
+
 /// Returns the content of the file `path` in a project, which is made from `template`.
 pub(super) fn apply(
     kind: ProjectKind,
@@ -45,6 +63,8 @@ pub(super) fn apply(
         (K::Storage | K::StorageAndLock, L::Rust, "Cargo.toml") => {
             ("[dev-dependencies]", RUST_CONNECTION_DEPENDENCIES)
         }
+        (K::Seal, L::Rust, "Cargo.toml") => ("\n[dev-dependencies]", RUST_SEAL_DEPENDENCIES),
+        (K::Seal, L::Rust, "test.hcl") => ("path = \"build/{{name}}.wasm\"", RUST_COMPONENT_PATH),
         (K::StorageAndLock, _, "test.hcl") => ("# ha_enabled", "ha_enabled"),
         _ => return Ok(template.to_owned()),
     };

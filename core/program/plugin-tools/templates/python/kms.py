@@ -45,6 +45,8 @@ def decrypt(request):
 
 class Kms(BaseHTTPRequestHandler):
     protocol_version = "HTTP/1.1"
+    # The body of a response would otherwise wait for the acknowledgment of its header.
+    disable_nagle_algorithm = True
 
     def answer(self, body):
         paths = {

@@ -26,9 +26,8 @@ pub(super) const COMMAND: Command = Command {
     summary: "Create a new plugin project",
     usage: "[options] [DIR]",
     about: "Creates a directory with a minimal working provider, a configuration for \"plugin \
-            test\" and a README. The provider keeps its data in memory, or its key in the \
-            configuration. Replace the functions one at a time with calls to your service, and run \
-            the tests after each.",
+            test\" and a README. The provider keeps its data in memory, or uses a key for tests. Replace \
+            the functions one at a time with calls to your service, and run the tests after each.",
     examples: &[
         (
             "Create a storage backend in Rust:",
