@@ -50,16 +50,38 @@ impl Config {
         backends: &dyn Backends,
     ) -> Result<LoadedConfig, Rejection> {
         let env = Environment { lookup: env, expand, clustered: &[] };
-        let from_env = env.get("CONFIG_PATH").map(PathBuf::from);
-        let paths = if paths.is_empty() { from_env.as_slice() } else { paths };
-
-        let files = unique_files(paths, Expected::of_configuration(env)?)?;
-        let sources = files.iter().map(|file| source(file)).collect::<Result<Vec<_>>>()?;
-        if sources.is_empty() {
-            let folder = paths.first().map(|folder| folder.display().to_string());
-            return Err(folder.map_or(Error::NoPaths, Error::NoFiles).into());
-        }
+        let sources = sources(paths, env)?;
         problems::read_all(sources, |sources| Self::from_sources(sources, env, backends))
+    }
+
+    /// Loads files like [`Config::load_for`], for a command that examines a provider and runs no
+    /// server with them. Files that describe a seal need no `storage` stanza, and then get `inmem`.
+    pub fn load_for_tool(
+        paths: &[PathBuf],
+        env: &dyn Fn(&str) -> Option<String>,
+        expand: ExpandAddress,
+        backends: &dyn Backends,
+    ) -> Result<Self> {
+        let env = Environment { lookup: env, expand, clustered: &[] };
+        let read = |sources| {
+            problems::read_all(sources, |sources| Self::from_sources(sources, env, backends))
+                .map(|loaded| loaded.config)
+                .map_err(|rejection| rejection.error)
+        };
+
+        // The files are read only once, because a path may be a pipe.
+        let mut sources = sources(paths, env)?;
+        let missing = match read(sources.clone()) {
+            Err(missing @ Error::NoStorage(_)) => missing,
+            other => return other,
+        };
+
+        sources.push(parse_text("the default storage", "storage \"inmem\" {}")?);
+        let config = read(sources)?;
+        let has_seal = !config.seals.is_empty()
+            || config.plugins.iter().any(|plugin| plugin.kind == "seal")
+            || config.programs.iter().any(|program| program.kind == "kms");
+        if has_seal { Ok(config) } else { Err(missing) }
     }
 
     /// Parses a configuration that is not in a file yet. Each text is HCL or JSON, and errors call
@@ -69,11 +91,8 @@ impl Config {
         texts: &[&str],
         env: &dyn Fn(&str) -> Option<String>,
     ) -> Result<LoadedConfig> {
-        let parse = |text: &&str| match hcl::parse(text) {
-            Ok(body) => Ok((Arc::from(name), body)),
-            Err(cause) => Err(Error::Syntax { file: name.to_owned(), cause }),
-        };
-        let sources = texts.iter().map(parse).collect::<Result<Vec<_>>>()?;
+        let sources =
+            texts.iter().map(|text| parse_text(name, text)).collect::<Result<Vec<_>>>()?;
         let env = Environment { lookup: env, expand: |it| Ok(it.to_owned()), clustered: &[] };
         problems::read_all(sources, |sources| Self::from_sources(sources, env, &OnlyRaft))
             .map_err(|rejection| rejection.error)
@@ -96,6 +115,27 @@ impl Config {
         // The clustered backends must be known first, because their stanzas take further keys.
         let clustered = backends::clustered(&mut root, backends)?;
         Self::read(&mut root, &names.join(", "), Environment { clustered: &clustered, ..env })
+    }
+}
+
+/// Reads and parses the files at `paths`, or else those at `STRONGROOM_CONFIG_PATH`.
+fn sources(paths: &[PathBuf], env: Environment<'_>) -> Result<Vec<Source>> {
+    let from_env = env.get("CONFIG_PATH").map(PathBuf::from);
+    let paths = if paths.is_empty() { from_env.as_slice() } else { paths };
+
+    let files = unique_files(paths, Expected::of_configuration(env)?)?;
+    if files.is_empty() {
+        let folder = paths.first().map(|folder| folder.display().to_string());
+        return Err(folder.map_or(Error::NoPaths, Error::NoFiles));
+    }
+    files.iter().map(|file| source(file)).collect()
+}
+
+/// Parses a configuration that is not in a file. Errors call it `name`.
+fn parse_text(name: &str, text: &str) -> Result<Source> {
+    match hcl::parse(text) {
+        Ok(body) => Ok((Arc::from(name), body)),
+        Err(cause) => Err(Error::Syntax { file: name.to_owned(), cause }),
     }
 }
 

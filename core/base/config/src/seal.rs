@@ -53,6 +53,13 @@ const KEY_NAMES: &str = "crypto_key current_key_id key_id key_label key_name key
 /// Settings that identify the service or device that has the key of a seal.
 const KEY_LOCATIONS: &str = "namespace project region token_label address endpoint slot";
 
+impl SealStanza {
+    /// Reports whether a copy of this stanza needs `disallow_env_vars` to keep its settings.
+    pub fn disallows_variables(&self) -> bool {
+        self.ignores_variables && variables::exist_for(&self.stanza.label)
+    }
+}
+
 /// Returns Vault's default intervals for the health checks of a seal.
 impl Default for HealthChecks {
     fn default() -> Self {
