@@ -64,7 +64,7 @@ jobs:
       - if: matrix.part == 'slow'
         run: tests/run build slow ui_slow schemathesis growth ldap
       - if: matrix.part == 'builds'
-        run: tests/run semver planted_bugs macos from_git outside
+        run: tests/run semver planted_bugs macos from_git outside sdk_packages
       - if: matrix.part == 'fuzz'
         run: tests/run sanitizer fuzz
       # A fuzzer may not find the same input again.
