@@ -11,6 +11,7 @@ mod instances;
 pub(crate) mod kms;
 mod printed;
 pub(crate) mod projects;
+mod real_server;
 mod registry;
 mod rejected_login;
 mod releases;
@@ -93,15 +94,15 @@ async fn check_lock_in_server(built: &BuiltPlugin) {
 async fn check_in_server(projects: &Projects, kind: &str, built: &BuiltPlugin, lang: Lang) {
     let report = projects.path("r.json").display().to_string();
     let stanza = built.stanza.replacen("sha256", &format!("report = \"{report}\"\n  sha256"), 1);
-    // The configuration of the seal's test contains its settings and a storage.
+    // The configuration of the seal's test contains its settings.
     let config = match kind {
         "storage" => stanza,
         _ => {
             let own = fs::read_to_string(projects.path(&built.name).join("test.hcl")).unwrap();
             let end = stanza.find(&format!("\n{kind} \"")).unwrap();
             // That configuration may start with a stanza for the grants of the test.
-            let own = &own[own.find("\nstorage ").unwrap()..];
-            format!("{}\n{own}", &stanza[..end])
+            let own = &own[own.find("\nseal ").unwrap()..];
+            format!("{}\nstorage \"inmem\" {{}}{own}", &stanza[..end])
         }
     };
     // `plugin test` has compiled a component already.

@@ -1,60 +1,36 @@
-//! The group `N` of the conformance cases: three real nodes use the provider during faults, and
-//! their clients must see one consistent state.
+//! The conformance cases with real servers. In the group `N`, three nodes use the provider during
+//! faults, and their clients must see one consistent state. [`one_server`] has the case `R01`.
 //!
-//! Each case starts a new cluster. A *shared* backend, such as etcd, is one service for all nodes.
+//! Each case starts new servers. A *shared* backend, such as etcd, is one service for all nodes.
 //! Its nodes use the configured storage, which must be empty. A *clustered* backend, such as Raft,
-//! replicates the data between the nodes. Each of its nodes gets a temporary directory.
+//! replicates the data between the nodes. Each of its nodes gets a temporary directory, and so do
+//! the nodes that test a seal.
 
-use std::{
-    sync::{
-        Arc,
-        atomic::{AtomicBool, Ordering::SeqCst},
-    },
-    time::Duration,
-};
+use std::sync::atomic::{AtomicBool, Ordering::SeqCst};
 
 use conformance::{Class, Environment, ListedCase, Options, Report};
 use futures_util::future::select_all;
-use plugin_api::{
-    HaLock, Op, Storage,
-    key::{LOCK_KEY, WRITER_KEY},
-};
-use storage::{KeyScan, is_lock_entry, needs_write_gate};
-use tokio::{
-    signal::unix::{SignalKind, signal},
-    time::sleep,
-};
+use storage::needs_write_gate;
+use tokio::signal::unix::{SignalKind, signal};
 use workload::Workload;
 
-pub(crate) use self::configuration::Plan;
-use self::{configuration::SharedStore, faults::Fault, nodes::Nodes};
+pub(crate) use self::{emptiness::ensure_unused, plan::Plan};
+use self::{faults::Fault, nodes::Nodes, plan::Data};
 use crate::{
     error::{Error, Result},
     factory::Factory,
 };
 
 mod configuration;
+mod emptiness;
 mod faults;
 mod members;
 mod nodes;
+pub(crate) mod one_server;
+mod plan;
 mod replication;
 
-/// Folder of the storage in which the other cases write.
-const SUITE_FOLDER: &str = "conformance/";
-/// Key that each initialized server has.
-const KEYRING: &str = "core/keyring";
-/// Folder with the entries of the HA lock and the write gate.
-const CORE_FOLDER: &str = "core/";
-/// Owner with which the command checks that the HA lock is free.
-const OWNER: &str = "plugin-test";
-/// Pause before a further attempt.
-const RETRY_PAUSE: Duration = Duration::from_millis(50);
-/// Time after which a failed deletion of the nodes' data is not repeated.
-const CLEANING_TIME_MAX: Duration = Duration::from_secs(10);
-/// Number of folders that are listed at the same time when the storage is emptied.
-const PARALLEL_LISTINGS: usize = 4;
-
-/// A case of this group.
+/// A case of the group `N`.
 #[derive(Clone, Copy)]
 pub(crate) enum Scenario {
     Faults,
@@ -84,24 +60,60 @@ impl Scenario {
     }
 }
 
-/// Runs a case if it is selected, and empties the storage afterwards.
+/// Runs a case of the group `N`, if it is selected.
 pub(crate) async fn run(
     scenario: Scenario,
     plan: &Plan,
     factory: &Factory,
     options: &Options,
 ) -> Result<Report> {
+    let prepare = ensure_unused(plan, factory);
+    let steps = async |nodes: &mut Nodes| {
+        nodes.ensure_proxied()?;
+        if plan.is_clustered() {
+            nodes.until_all_vote().await?;
+        }
+
+        let faults = match scenario {
+            Scenario::Faults => Fault::possible(factory.options(), is_gated(plan, factory).await?),
+            Scenario::Membership => Fault::OF_MEMBERSHIP.to_vec(),
+            Scenario::Snapshot => return replication::restore(nodes).await,
+            Scenario::LateMember => return replication::catch_up(nodes).await,
+        };
+        cause_faults(scenario.case().id, &faults, nodes, factory, options).await
+    };
+    run_case(scenario.case(), plan, factory, options, prepare, steps).await
+}
+
+/// Reports whether the nodes use the timed write gate.
+async fn is_gated(plan: &Plan, factory: &Factory) -> Result<bool> {
+    Ok(plan.data == Data::Configured
+        && needs_write_gate(plan.open_storage(factory).await?.capabilities()))
+}
+
+/// Runs a case if it is selected: `prepare`, and then `steps` on new servers. Empties the storage
+/// afterwards, also after a failure or a signal.
+async fn run_case(
+    case: ListedCase,
+    plan: &Plan,
+    factory: &Factory,
+    options: &Options,
+    prepare: impl Future<Output = Result<()>>,
+    steps: impl AsyncFnOnce(&mut Nodes) -> Result<()>,
+) -> Result<Report> {
     // `run_nodes` sets this flag when the storage may contain data of our nodes. Without the flag,
-    // nothing is deleted.
+    // nothing is deleted. It stays set during the deletion, which a signal may interrupt.
     let has_data = AtomicBool::new(false);
     let clean = async || {
-        let must_delete = has_data.swap(false, SeqCst) && !plan.is_clustered();
-        if must_delete { delete_all(plan, factory).await } else { Ok(()) }
+        let must_delete = has_data.load(SeqCst) && plan.data == Data::Configured;
+        let cleaned = if must_delete { emptiness::delete_all(plan, factory).await } else { Ok(()) };
+        has_data.store(false, SeqCst);
+        cleaned
     };
 
     let body = async {
-        ensure_unused(plan, factory).await.map_err(|error| error.to_string())?;
-        let survived = run_nodes(scenario, plan, factory, options, &has_data).await;
+        prepare.await.map_err(|error| error.to_string())?;
+        let survived = run_nodes(plan, factory, &has_data, steps).await;
         match (survived, clean().await) {
             (Ok(()), Ok(())) => Ok(()),
             (Err(error), Ok(())) | (Ok(()), Err(error)) => Err(error.to_string()),
@@ -109,112 +121,34 @@ pub(crate) async fn run(
         }
     };
 
-    let ListedCase { id, title } = scenario.case();
-    // Dropping the case ends the nodes.
+    // Dropping the case ends the nodes. The handlers must exist before the nodes do.
     let interrupted = tokio::select! {
-        report = conformance::run_case(options, id, title, body) => return Ok(report),
+        biased;
         interrupted = interruption() => interrupted,
+        report = conformance::run_case(options, case.id, case.title, body) => return Ok(report),
     };
     clean().await.and(Err(interrupted))
 }
 
-/// Fails if the storage has data of a server or of anybody else, or if a server holds the HA lock.
-pub(crate) async fn ensure_unused(plan: &Plan, factory: &Factory) -> Result<()> {
-    if plan.is_clustered() {
-        return Ok(());
-    }
-
-    let SharedStore { storage, lock } = plan.open(factory).await?;
-    let failed =
-        |error| Error::new(format!("-cluster: cannot check that the storage is empty: {error}"));
-    if let Some(name) = find_data(&*storage).await.map_err(failed)? {
-        return Err(Error::new(format!(
-            "-cluster initializes a server in the storage and then deletes all keys, but the storage \
-             already contains {name:?}; configure an empty one"
-        )));
-    }
-
-    ensure_lock_is_free(&*lock, plan.lock_ttl).await?;
-    delete_lock_entries(&*storage).await.map_err(failed)
-}
-
-/// Fails unless this command can acquire the HA lock. Releases the lock again.
-async fn ensure_lock_is_free(lock: &dyn HaLock, ttl: Duration) -> Result<()> {
-    // The lock of an earlier run expires within this time.
-    let wait = Op::within(ttl * 2);
-    let mut is_free = false;
-    while !is_free && !wait.remaining().is_zero() {
-        is_free = matches!(lock.acquire(wait, LOCK_KEY, OWNER, ttl).await, Ok(Some(_)));
-        sleep(RETRY_PAUSE).await;
-    }
-
-    let released = lock.release(op(), LOCK_KEY, OWNER).await;
-    released.map_err(|error| Error::new(format!("-cluster: cannot use the HA lock: {error}")))?;
-    if !is_free {
-        return Err(Error::new(
-            "-cluster: a server holds the HA lock; configure a lock that no cluster uses",
-        ));
-    }
-    Ok(())
-}
-
-/// Returns the name of a key or folder with data, if the storage has any. Entries of the suite, of the
-/// HA lock and of the write gate do not count.
-async fn find_data(storage: &dyn Storage) -> plugin_api::Result<Option<String>> {
-    // Each listing has at most two names that do not count, so a limit of 3 finds any other name.
-    let core = storage.list(op(), CORE_FOLDER, "", 3).await?.keys;
-    if core.iter().any(|name| !is_lock_entry(&format!("{CORE_FOLDER}{name}"))) {
-        return Ok(Some(CORE_FOLDER.to_owned()));
-    }
-
-    let mut names = storage.list(op(), "", "", 3).await?.keys;
-    // The keyring is also read directly, so that a wrong listing cannot hide a server's data.
-    names.extend(storage.get(op(), KEYRING).await?.map(|_| KEYRING.to_owned()));
-    Ok(names.into_iter().find(|name| name != SUITE_FOLDER && name != CORE_FOLDER))
-}
-
-/// Deletes the entries of the server's HA lock and of the write gate, which no scan returns.
-async fn delete_lock_entries(storage: &dyn Storage) -> plugin_api::Result<()> {
-    for key in [LOCK_KEY, WRITER_KEY] {
-        if storage.get(op(), key).await?.is_some() {
-            storage.delete(op(), key).await?;
-        }
-    }
-    Ok(())
-}
-
-/// Starts and initializes the nodes, runs the scenario, and searches the logs for secrets. Sets
+/// Starts and initializes the nodes, runs `steps`, and searches the logs for secrets. Sets
 /// `has_data` if the caller must empty the storage afterwards.
 async fn run_nodes(
-    scenario: Scenario,
     plan: &Plan,
     factory: &Factory,
-    options: &Options,
     has_data: &AtomicBool,
+    steps: impl AsyncFnOnce(&mut Nodes) -> Result<()>,
 ) -> Result<()> {
-    let is_gated =
-        !plan.is_clustered() && needs_write_gate(plan.open(factory).await?.storage.capabilities());
-
     let mut nodes = Nodes::start(plan, factory).await?;
     let survived = async {
         nodes.until_listening().await?;
+        let request = nodes.init_request().await?;
+
         has_data.store(true, SeqCst);
         // If the initialization fails, the data may be that of another server, and must not be
-        // deleted.
-        nodes.initialize().await.inspect_err(|_| has_data.store(false, SeqCst))?;
+        // deleted. A server removes the entries of its own failed attempt.
+        nodes.initialize(&request).await.inspect_err(|_| has_data.store(false, SeqCst))?;
         nodes.prepare().await?;
-        nodes.ensure_proxied()?;
-        if plan.is_clustered() {
-            nodes.until_all_vote().await?;
-        }
-
-        let faults = match scenario {
-            Scenario::Faults => Fault::possible(factory.options(), is_gated),
-            Scenario::Membership => Fault::OF_MEMBERSHIP.to_vec(),
-            Scenario::Snapshot => return replication::restore(&mut nodes).await,
-            Scenario::LateMember => return replication::catch_up(&mut nodes).await,
-        };
-        cause_faults(scenario.case().id, &faults, &mut nodes, factory, options).await
+        steps(&mut nodes).await
     };
     let survived = survived.await;
     // A failure shows the logs, which must not repeat a secret.
@@ -262,35 +196,4 @@ async fn interruption() -> Error {
         }
         Err(error) => Error::new(format!("cannot handle signals: {error}")),
     }
-}
-
-/// Deletes the data of the nodes. The first calls may find connections that a fault has broken.
-async fn delete_all(plan: &Plan, factory: &Factory) -> Result<()> {
-    let storage = plan.open(factory).await?.storage;
-
-    let limit = Op::within(CLEANING_TIME_MAX);
-    while let Err(error) = delete_data_of_nodes(&storage).await {
-        if limit.remaining().is_zero() {
-            return Err(Error::new(format!(
-                "cannot delete the data of the nodes; delete it yourself: {error}"
-            )));
-        }
-        sleep(RETRY_PAUSE).await;
-    }
-    Ok(())
-}
-
-/// Deletes all keys except those of the other cases.
-async fn delete_data_of_nodes(storage: &Arc<dyn Storage>) -> plugin_api::Result<()> {
-    let mut keys = KeyScan::new(storage.clone(), PARALLEL_LISTINGS);
-    while let Some(key) = keys.next().await? {
-        if !key.starts_with(SUITE_FOLDER) {
-            storage.delete(op(), &key).await?;
-        }
-    }
-    delete_lock_entries(&**storage).await
-}
-
-fn op() -> Op {
-    Op::within(nodes::WAIT_MAX)
 }

@@ -39,6 +39,8 @@ pub(crate) struct Subject {
     pub(crate) about: conformance::Subject,
     /// Settings of the tested provider from the configuration.
     pub(crate) settings: BTreeMap<String, String>,
+    /// Content of `-config`, which may be a pipe that can be read only once.
+    pub(crate) config: Option<Config>,
     source: Source,
     /// Directory with the data of a clustered backend. It is deleted on drop.
     directory: Option<tempfile::TempDir>,
@@ -109,10 +111,12 @@ impl Subject {
         // A server sets `ha_enabled` for a backend with `own_key_checks` even if the HA lock is
         // elsewhere. The test does the same.
         let has_other_lock = config
+            .as_ref()
             .is_some_and(|it| it.storage.label == subject.about.name && it.ha_storage.is_some());
         if has_other_lock && subject.own_key_checks() {
             subject.settings.insert("ha_enabled".into(), "true".into());
         }
+        subject.config = config;
 
         if subject.is_clustered() {
             // The server reads these keys itself, and no test may join the cluster that they name.
@@ -161,6 +165,7 @@ impl Subject {
         Ok(Self {
             about,
             settings: config.map(|it| settings(it, spec.kind, &spec.name)).unwrap_or_default(),
+            config: None,
             directory: None,
             source: Source::File(Arc::new(LoadedFile {
                 provider: loaded.provider,
@@ -191,7 +196,7 @@ impl Subject {
         };
         let settings = config.map(|config| settings(config, kind, label)).unwrap_or_default();
         let source = Source::Bundled(catalog.clone(), kind);
-        Ok(Some(Self { about, settings, source, directory: None }))
+        Ok(Some(Self { about, settings, config: None, source, directory: None }))
     }
 
     /// Returns the kind of stanza that uses the provider.
@@ -401,11 +406,11 @@ pub(crate) fn load_config(path: &Path) -> Result<Config> {
 }
 
 /// Loads the configuration of a server whose clustered storage backends are those of `catalog`.
+/// The configuration of a seal needs no `storage` stanza.
 pub(crate) fn load_config_for(path: &Path, catalog: &Catalog) -> Result<Config> {
     let environment = plugin_api::variables::get;
-    let loaded =
-        Config::load_for(&[path.to_owned()], &environment, address_template::expand, catalog);
-    Ok(loaded.map_err(|error| Error::new(error.to_string()))?.config)
+    Config::load_for_tool(&[path.to_owned()], &environment, address_template::expand, catalog)
+        .map_err(|error| Error::new(error.to_string()))
 }
 
 /// Returns the settings for loading a plugin file, with the grants and limits of its stanza in the

@@ -1,13 +1,17 @@
 //! Runs the conformance suite on a provider.
 
 use conformance::{
-    Exception, ListedCase, Options, ProgressLines, Report, ha_lock, loaded, seal, storage,
+    CaseOutcome, Exception, ListedCase, Options, ProgressLines, Report, ha_lock, loaded, seal,
+    storage,
 };
 use plugin_host::ProviderKind;
 
 use crate::{
     blobs,
-    cluster::{self, Plan, Scenario},
+    cluster::{
+        self, Plan, Scenario,
+        one_server::{self, OneServer},
+    },
     error::{Error, Result},
     factory::Factory,
     fitness::{self, Facts, Invocation},
@@ -77,7 +81,7 @@ pub fn list_cases(target: Option<&Target>, options: &TestOptions) -> Result<Vec<
         let scenarios = Scenario::all(subject.as_ref().is_none_or(Subject::is_clustered));
 
         let mut cases = conformance::cases(&options).await;
-        cases.push(COPY_CASE);
+        cases.extend([COPY_CASE, one_server::CASE]);
         cases.extend(scenarios.iter().map(|scenario| scenario.case()));
         cases.retain(|case| options.selects(case.id));
         cases.retain(|case| subject.as_ref().is_none_or(|subject| applies(case.id, subject)));
@@ -93,13 +97,14 @@ pub fn list_cases(target: Option<&Target>, options: &TestOptions) -> Result<Vec<
 
 /// Reports whether a run on this provider can include a case.
 ///
-/// The first letter of the ID is the group: `A` for plugin files, `N` for three nodes, `K` for
-/// seals, and `H` for HA locks. A storage backend may have an HA lock. All other groups test a
-/// storage.
+/// The first letter of the ID is the group: `A` for plugin files, `R` for one server, `N` for
+/// three nodes, `K` for seals, and `H` for HA locks. A storage backend may have an HA lock. All other
+/// groups test a storage.
 fn applies(id: &str, subject: &Subject) -> bool {
     let is_file = subject.file().is_some();
     match id.chars().next() {
         Some('A') => is_file,
+        Some('R') => one_server::applies_to(subject),
         Some('N') => true,
         Some('K') => subject.kind() == ProviderKind::Seal,
         Some('H') => subject.kind() != ProviderKind::Seal,
@@ -144,7 +149,7 @@ fn check_setting_names(subject: &Subject, options: &TestOptions) -> Result<()> {
     }
 }
 
-/// Runs the cases of each contract that the provider implements, and then the cases of `-cluster`.
+/// Runs the cases of each contract that the provider implements, and then those with real servers.
 /// Returns one report for all of them.
 async fn run(target: &Target, factory: &Factory, options: &Options) -> Result<Report> {
     let opened = factory.opened().await.map_err(|error| Error::new(error.to_string()))?;
@@ -152,12 +157,16 @@ async fn run(target: &Target, factory: &Factory, options: &Options) -> Result<Re
     let has_lock = opened.ha_lock.is_some();
     let has_seal = opened.seal.is_some();
 
-    let plan =
-        factory.options().cluster.then(|| Plan::new(target, factory, &opened)).transpose()?;
+    let plan = factory
+        .options()
+        .cluster
+        .then(|| Plan::of_cluster(target, factory, &opened))
+        .transpose()?;
     if let Some(plan) = &plan {
         // The author learns of this before the other cases have taken their time.
         cluster::ensure_unused(plan, factory).await?;
     }
+    let one_server = OneServer::prepare(target, factory, &opened, options).await;
     // Some cases reopen the provider, and must have the only handle.
     drop(opened);
 
@@ -189,11 +198,18 @@ async fn run(target: &Target, factory: &Factory, options: &Options) -> Result<Re
         Error::new("the provider opened neither a storage nor an HA lock nor a seal")
     })?;
 
-    // The cluster cases delete all keys of a storage that looks empty. If reads (`S`) or listings
-    // (`L`) are wrong, it can look empty although it has data.
-    let may_hide_data = whole.failures().any(|it| it.id.starts_with(['S', 'L']));
+    // Servers start only on a storage that looks empty. If reads (`S`) or listings (`L`) are wrong,
+    // it can look empty although it has data. An excuse does not make them right.
+    let may_hide_data = whole.cases.iter().any(|case| {
+        let is_wrong = matches!(case.outcome, CaseOutcome::Fail(_) | CaseOutcome::Excused { .. });
+        is_wrong && case.warning().is_none() && case.id.starts_with(['S', 'L'])
+    });
+    if let Some(one_server) = one_server {
+        whole.append(one_server.run(factory, options, may_hide_data).await?);
+    }
+
     if !may_hide_data && let Some(plan) = plan {
-        let scenarios = Scenario::all(plan.is_clustered());
+        let scenarios = Scenario::all(factory.subject().is_clustered());
         for scenario in scenarios {
             whole.append(cluster::run(*scenario, &plan, factory, options).await?);
         }

@@ -102,6 +102,11 @@ fn the_wrappers_of_openbao_pass_the_conformance_suite() {
     let command = ["plugin", "test", "-class=quick", "-address-setting=address"];
     let (is_ok, text) = run(&config, &command, &["transit"]);
     assert!(is_ok && text.contains(" 0 failed") && text.contains("K07 pass"), "{text}");
+
+    // A real server gets the plugin's arguments and grants.
+    let config = transit_plugin("\"envelope\"", kms.address()) + &transit_seal(&kms);
+    let (is_ok, text) = run(&config, &["plugin", "test", "-only=R"], &["transit"]);
+    assert!(is_ok && text.contains("R01 pass"), "{text}");
 }
 
 #[test]

@@ -1,4 +1,4 @@
-//! The three server processes of a cluster test. They run this program, on the loopback address.
+//! The server processes of a conformance case. They run this program, on the loopback address.
 
 use std::{
     env,
@@ -18,12 +18,16 @@ use serde_json::json;
 use tempfile::TempDir;
 use tokio::time::{sleep, timeout};
 
-use super::configuration::{Addresses, Member, Plan};
+use super::{
+    configuration::{Addresses, Member},
+    plan::Plan,
+};
 use crate::{
     error::{Error, Result},
     factory::Factory,
 };
 
+/// Number of nodes in a cluster.
 pub(super) const NODES: usize = 3;
 /// Maximum time until the nodes have an expected state.
 pub(super) const WAIT_MAX: Duration = Duration::from_secs(90);
@@ -31,8 +35,13 @@ pub(super) const WAIT_MAX: Duration = Duration::from_secs(90);
 const ANSWER_TIME_MAX: Duration = Duration::from_secs(1);
 /// Time between two checks of the nodes.
 pub(super) const POLL_INTERVAL: Duration = Duration::from_millis(50);
-/// Number of log lines of each node in a failure. The log files are removed.
+/// Number of last log lines of each node in a failure. The log files are removed.
 const LOG_LINES: usize = 8;
+/// Number of earlier errors and warnings that a failure also shows.
+const EARLIER_PROBLEMS: usize = 4;
+/// Parts of the names of variables that a node must not inherit. They would lead it to the Raft
+/// data, the seal, the HA lock or the service manager of a real server.
+const FOREIGN_VARIABLES: [&str; 4] = ["_RAFT_", "_SEAL_TYPE", "_HA_ENABLED", "NOTIFY_SOCKET"];
 
 /// A running cluster. Dropping it kills the nodes, and removes their folder.
 pub(super) struct Nodes {
@@ -51,7 +60,7 @@ pub(super) struct Node {
     /// Proxy through which the node reaches the service of the tested provider.
     pub(super) proxy: Option<Proxy>,
     addresses: Addresses,
-    /// Data directory for a clustered backend.
+    /// Directory for temporary storage.
     directory: PathBuf,
     config_file: PathBuf,
     log_file: PathBuf,
@@ -60,6 +69,10 @@ pub(super) struct Node {
 
 fn setup_error(error: impl std::fmt::Display) -> Error {
     Error::new(format!("cannot start the nodes: {error}"))
+}
+
+fn initialization_error(error: impl std::fmt::Display) -> Error {
+    Error::new(format!("the initialization failed: {error}"))
 }
 
 /// Returns the ID of a node in a clustered backend.
@@ -79,8 +92,11 @@ impl Nodes {
         let folder = folder.map_err(setup_error)?;
 
         let mut all = Vec::new();
-        for number in 0..NODES {
-            all.push(Node::new(number, folder.path(), factory).await.map_err(setup_error)?);
+        // Only a cluster gets network faults.
+        let service = factory.service_address().filter(|_| plan.size > 1);
+        for number in 0..plan.size {
+            let node = Node::new(number, folder.path(), service.as_deref()).await;
+            all.push(node.map_err(setup_error)?);
         }
 
         for node in &all {
@@ -100,15 +116,20 @@ impl Nodes {
 
     /// Waits until all nodes answer.
     pub(super) async fn until_listening(&mut self) -> Result<()> {
-        self.until_each("does not answer", async |node| node.client.seal_status().await.is_ok())
-            .await
+        self.until_each("does not answer", async |node| {
+            node.client.seal_status().await.map(|_| true)
+        })
+        .await
     }
 
-    /// Initializes the cluster, and keeps its keys.
-    pub(super) async fn initialize(&mut self) -> Result<()> {
-        let failed = |error| Error::new(format!("the initialization failed: {error}"));
-        let client = self.node(0)?.client.clone();
-        let request = if client.seal_status().await.map_err(failed)?.recovery_seal {
+    /// Returns the request that initializes the nodes. Fails if they have found a server's data.
+    pub(super) async fn init_request(&mut self) -> Result<InitRequest> {
+        let status = self.node(0)?.client.seal_status().await.map_err(initialization_error)?;
+        if status.initialized {
+            return Err(initialization_error("another server has initialized the storage"));
+        }
+
+        Ok(if status.recovery_seal {
             InitRequest {
                 recovery_shares: Some(1),
                 recovery_threshold: Some(1),
@@ -116,9 +137,14 @@ impl Nodes {
             }
         } else {
             InitRequest::shamir(1, 1)
-        };
+        })
+    }
 
-        let keys = client.init(&request).await.map_err(failed)?;
+    /// Initializes the cluster, and keeps its keys.
+    pub(super) async fn initialize(&mut self, request: &InitRequest) -> Result<()> {
+        let keys = self.node(0)?.client.init(request).await;
+        let keys = keys.map_err(|error| initialization_error(error.summary()))?;
+
         self.key = keys.keys.first().cloned();
         for node in &mut self.all {
             node.client = node.client.with_token(Token::parse(&keys.root_token));
@@ -227,11 +253,11 @@ impl Nodes {
                 Some(key) => node.client.unseal(key).await,
                 None => node.client.seal_status().await,
             };
-            status.is_ok_and(|status| !status.sealed)
+            status.map(|status| !status.sealed)
         };
         self.until_each("stays sealed", is_unsealed).await?;
         self.until_each("serves no request", async |node| {
-            node.client.read("sys/mounts").await.is_ok()
+            node.client.read("sys/mounts").await.map(|_| true)
         })
         .await
     }
@@ -240,14 +266,19 @@ impl Nodes {
     async fn until_each(
         &mut self,
         problem: &str,
-        holds: impl AsyncFn(&Node) -> bool,
+        holds: impl AsyncFn(&Node) -> Result<bool, client::Error>,
     ) -> Result<()> {
         let start = Instant::now();
         for node in &mut self.all {
-            while !holds(node).await {
+            loop {
+                let cause = match holds(node).await {
+                    Ok(true) => break,
+                    Ok(false) => String::new(),
+                    Err(error) => format!(": {}", error.summary()),
+                };
                 node.ensure_running()?;
                 if start.elapsed() > WAIT_MAX {
-                    return Err(node.error(problem));
+                    return Err(node.error(&format!("{problem}{cause}")));
                 }
                 sleep(POLL_INTERVAL).await;
             }
@@ -271,10 +302,10 @@ impl Nodes {
 }
 
 impl Node {
-    /// Chooses the files and the addresses of a node.
-    async fn new(number: usize, folder: &Path, factory: &Factory) -> io::Result<Self> {
-        let proxy = match factory.service_address() {
-            Some(service) => Some(Proxy::start(&service).await?),
+    /// Chooses the files and the addresses of a node. Starts a proxy for the address `service`.
+    async fn new(number: usize, folder: &Path, service: Option<&str>) -> io::Result<Self> {
+        let proxy = match service {
+            Some(service) => Some(Proxy::start(service).await?),
             None => None,
         };
         let address = || conformance::free_port().map(|port| format!("127.0.0.1:{port}"));
@@ -282,6 +313,7 @@ impl Node {
         let cluster = address()?;
         let directory = folder.join(number.to_string());
         fs::create_dir(&directory)?;
+        fs::create_dir(directory.with_extension("state"))?;
 
         let client = Client::from_settings(ClientSettings::at(format!("http://{api}")));
         Ok(Self {
@@ -305,9 +337,12 @@ impl Node {
             // These variables take precedence over all others that the user may have set.
             command.env("STRONGROOM_API_ADDR", format!("http://{}", self.addresses.api));
             command.env("STRONGROOM_CLUSTER_ADDR", format!("https://{}", self.addresses.cluster));
-            // A variable such as VAULT_RAFT_PATH would lead all nodes to the data of a real one.
-            for (name, _) in variables::all().filter(|(name, _)| name.contains("_RAFT_")) {
-                command.env_remove(name);
+            // The safety snapshot of a restore must disappear with the node.
+            command.env("STATE_DIRECTORY", self.directory.with_extension("state"));
+            for (name, _) in variables::all() {
+                if FOREIGN_VARIABLES.iter().any(|part| name.contains(part)) {
+                    command.env_remove(name);
+                }
             }
             command.stdin(Stdio::null()).stdout(log.try_clone()?).stderr(log).spawn()
         };
@@ -355,9 +390,15 @@ impl Node {
         String::from_utf8_lossy(&fs::read(&self.log_file).unwrap_or_default()).into_owned()
     }
 
+    /// Returns the last lines of the log, after the last errors and warnings that precede them.
     fn log_tail(&self) -> String {
         let log = self.log();
-        let lines = log.lines().skip(log.lines().count().saturating_sub(LOG_LINES));
+        let mut earlier: Vec<&str> = log.lines().collect();
+        let last = earlier.split_off(earlier.len().saturating_sub(LOG_LINES));
+
+        earlier.retain(|line| line.contains("ERROR") || line.contains("WARN"));
+        let problems = earlier.split_off(earlier.len().saturating_sub(EARLIER_PROBLEMS));
+        let lines = problems.into_iter().chain(last);
         lines.map(|line| format!("\n  node {}: {line}", self.number)).collect()
     }
 }

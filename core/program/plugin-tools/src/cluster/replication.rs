@@ -1,6 +1,7 @@
 //! The cases `N03` and `N04`: each member of a clustered backend gets a complete copy of the data.
 
 use std::{
+    fs::File,
     io::{self, Seek as _},
     ops::Range,
 };
@@ -27,8 +28,7 @@ struct Generation(usize);
 pub(super) async fn restore(nodes: &mut Nodes) -> Result<()> {
     let saved = Generation(0);
     saved.write(nodes).await?;
-    let mut snapshot = tempfile::tempfile().map_err(file_error)?;
-    transfer(nodes, Method::GET, Transfer::Download(&snapshot)).await?;
+    let snapshot = save_snapshot(nodes).await?;
 
     let newer = Generation(1);
     newer.write(nodes).await?;
@@ -36,8 +36,7 @@ pub(super) async fn restore(nodes: &mut Nodes) -> Result<()> {
 
     let absent = nodes.standby().await?;
     nodes.node(absent)?.kill();
-    snapshot.rewind().map_err(file_error)?;
-    transfer(nodes, Method::POST, Transfer::Upload(&snapshot)).await?;
+    restore_snapshot(nodes, snapshot).await?;
     nodes.node(absent)?.start()?;
     nodes.until_serving().await?;
 
@@ -71,6 +70,18 @@ pub(super) async fn catch_up(nodes: &mut Nodes) -> Result<()> {
     nodes.replace(new).await?;
     nodes.activate(new).await?;
     missed.ensure_stored(nodes, "after it has joined").await
+}
+
+/// Saves a snapshot in a temporary file.
+pub(super) async fn save_snapshot(nodes: &mut Nodes) -> Result<File> {
+    let snapshot = tempfile::tempfile().map_err(file_error)?;
+    transfer(nodes, Method::GET, Transfer::Download(&snapshot)).await?;
+    Ok(snapshot)
+}
+
+pub(super) async fn restore_snapshot(nodes: &mut Nodes, mut snapshot: File) -> Result<()> {
+    snapshot.rewind().map_err(file_error)?;
+    transfer(nodes, Method::POST, Transfer::Upload(&snapshot)).await
 }
 
 /// Saves or restores a snapshot.

@@ -6,9 +6,6 @@ plugin "seal" "{{name}}" {
   }
 }
 
-storage "inmem" {
-}
-
 seal "{{name}}" {
   address  = "http://127.0.0.1:8299"
   token    = "development"
