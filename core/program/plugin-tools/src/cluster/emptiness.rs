@@ -9,7 +9,10 @@ use plugin_api::{
     ErrorKind, HaLock, Op, Storage,
     key::{LOCK_KEY, WRITER_KEY},
 };
-use storage::{HEARTBEAT_KEY, KeyScan, OWN_PREFIXES, has_own_prefix, is_lock_entry};
+use storage::{
+    HEARTBEAT_KEY, KeyScan, LOCK_ENTRIES, OWN_PREFIXES, SINGLE_WRITES_KEY, has_own_prefix,
+    is_lock_entry,
+};
 use tokio::time::sleep;
 
 use super::{
@@ -30,17 +33,18 @@ const PROBE: &str = "conformance/probe";
 const CORE_FOLDER: &str = "core/";
 /// Keys that reveal a server, in the order of their deletion. The keyring is the last one, because
 /// another server can initialize the storage as soon as it is gone.
-const SERVER_KEYS: [&str; 7] = [
+const SERVER_KEYS: [&str; 8] = [
     LOCK_KEY,
     WRITER_KEY,
+    SINGLE_WRITES_KEY,
     HEARTBEAT_KEY,
     "core/init-unfinished",
     "core/migration-state",
     "core/seal-config",
     "core/keyring",
 ];
-/// Number of names among which one is data, because a folder has at most two that do not count.
-const NAMES_MAX: usize = 3;
+/// Number of names among which one is data, because only the lock entries do not count.
+const NAMES_MAX: usize = LOCK_ENTRIES.len() + 1;
 /// Owner with which the command checks that the HA lock is free.
 const OWNER: &str = "plugin-test";
 /// Pause before a further attempt.
@@ -69,7 +73,7 @@ pub(crate) async fn ensure_unused(plan: &Plan, factory: &Factory) -> Result<()> 
     }
 
     ensure_lock_is_free(&*lock, plan.lock_ttl).await?;
-    delete_existing(&*storage, &[LOCK_KEY, WRITER_KEY]).await.map_err(failed)
+    delete_existing(&*storage, &LOCK_ENTRIES).await.map_err(failed)
 }
 
 /// Fails unless the storage of one server shows that it has only keys of the suite. The entry of an
@@ -212,7 +216,7 @@ pub(super) async fn delete_all(plan: &Plan, factory: &Factory) -> Result<()> {
 /// Deletes the keys in the folders of a server. Those were empty before the nodes started.
 async fn delete_data_of_nodes(storage: &Arc<dyn Storage>) -> plugin_api::Result<()> {
     // The scan ends before the first deletion, which could otherwise disturb a wrong listing.
-    let mut scan = KeyScan::new(storage.clone(), PARALLEL_LISTINGS);
+    let mut scan = KeyScan::new(storage.clone(), PARALLEL_LISTINGS).tolerating_omissions();
     let mut keys = Vec::new();
     while let Some(key) = scan.next().await? {
         keys.push(key);

@@ -89,7 +89,7 @@ const FLAGS: &[Flag] = &[
         "Also run three nodes with the stanzas of -config, inject faults, and check that their \
          clients see a consistent state. A shared storage backend must be empty, and is emptied \
          afterward. No server may use its HA lock. A clustered backend gets temporary directories, \
-         and is also tested for membership changes and snapshots.",
+         and is also tested for membership changes and snapshots. A seal gets temporary Raft storage.",
     ),
 ];
 
