@@ -4,7 +4,7 @@ plugin_directory = "."
 
 plugin "storage" "wasm-file" {
   path   = "tests/components/storage-file.wasm"
-  sha256 = "856982f066c3416ea0c8c30780832dc78afb5f521d4bd569e9c2d196e4e9e708"
+  sha256 = "b3ef2979d6551cbf6fe4e5dafedc19bd34d86b66b5d880c4653416a9fa45064b"
 
   grant "dir" "/data" {
     path     = "target/tour"
