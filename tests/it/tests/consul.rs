@@ -164,5 +164,5 @@ async fn concurrent_and_large_writes_are_answered(setup: &Setup) {
     let refused =
         setup.root.send(&ApiRequest::put("kv/data/large", secret(400_000))).await.unwrap();
     assert_eq!(refused.status.as_u16(), 413, "{}", refused.text);
-    assert!(refused.text.contains("consul have max_request_bytes"), "{}", refused.text);
+    assert!(refused.text.contains("raise its setting max_request_bytes"), "{}", refused.text);
 }

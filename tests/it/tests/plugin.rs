@@ -9,6 +9,7 @@ mod http_client;
 mod installed;
 mod instances;
 pub(crate) mod kms;
+mod limits;
 mod printed;
 pub(crate) mod projects;
 mod real_server;

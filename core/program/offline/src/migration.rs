@@ -145,18 +145,22 @@ impl Migration {
         reporter: &Reporter<'_>,
     ) -> Result<VerifiedCopy> {
         let source = Source::new(Arc::clone(source), options.parallel, reporter).await?;
+        let source = source.of_backend(&self.config.source.label);
         if source.was_closed {
             return self.find_interrupted_copy(source, options).await;
         }
 
         let storage = self.open_destination().await?;
-        let mut destination = Destination::new(storage.clone(), options.parallel);
+        let mut destination = Destination::new(storage.clone(), options.parallel)
+            .of_backend(&self.config.destination.label);
 
         let start = options.start.as_deref();
-        let copied = match open::create_cluster(storage.as_ref()).await {
-            Ok(()) => transfer::run(&source, &mut destination, start, reporter).await,
-            Err(error) => Err(error),
-        };
+        let copied = async {
+            open::check_limits(&self.catalog, &self.config.destination, storage.capabilities())?;
+            open::create_cluster(storage.as_ref()).await?;
+            transfer::run(&source, &mut destination, start, reporter).await
+        }
+        .await;
         if copied.is_err() {
             open::close(storage.as_ref(), "storage_destination").await;
         }
@@ -179,7 +183,8 @@ impl Migration {
 
         let with_cause = |error: Error| Error::new(format!("{CLOSED} ({error})"));
         let storage = self.open_destination().await.map_err(with_cause)?;
-        let mut destination = Destination::new(storage.clone(), options.parallel);
+        let mut destination = Destination::new(storage.clone(), options.parallel)
+            .of_backend(&self.config.destination.label);
 
         let found: Result = async {
             if !open::is_bootstrapped(storage.as_ref()).await? || !destination.load_marker().await?

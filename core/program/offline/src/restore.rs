@@ -139,6 +139,8 @@ impl Restore {
         options: &RestoreOptions<'_>,
         reporter: &Reporter<'_>,
     ) -> Result<Prepared> {
+        open::check_limits(&self.catalog, &self.config.storage, storage.capabilities())?;
+
         let mut data = Arc::clone(storage);
         let mut cluster_to_leave = None;
         if let Some(cluster) = storage.clustered()
@@ -189,7 +191,8 @@ impl Restore {
         let digest = sha256(stanza.location.to_string().as_bytes());
         let prefix = format!("before-restore-offline{:.4}", hex::encode(digest));
 
-        let saved = folders.save(&prefix, Timestamp::now(), room, |file| present.save(file)).await;
+        let write = |file| present.save(file, &stanza.label);
+        let saved = folders.save(&prefix, Timestamp::now(), room, write).await;
         let mut problem = match saved {
             Ok(file) => return Ok(file),
             Err(error) => format!("the present data could not be saved ({})", error.with_cause()),

@@ -10,7 +10,7 @@ use std::sync::atomic::{AtomicBool, Ordering::SeqCst};
 
 use conformance::{Class, Environment, ListedCase, Options, Report};
 use futures_util::future::select_all;
-use storage::needs_write_gate;
+use storage::{needs_write_gate, used_by_new_cluster};
 use tokio::signal::unix::{SignalKind, signal};
 use workload::Workload;
 
@@ -88,7 +88,7 @@ pub(crate) async fn run(
 /// Reports whether the nodes use the timed write gate.
 async fn is_gated(plan: &Plan, factory: &Factory) -> Result<bool> {
     Ok(plan.data == Data::Configured
-        && needs_write_gate(plan.open_storage(factory).await?.capabilities()))
+        && needs_write_gate(used_by_new_cluster(plan.open_storage(factory).await?.capabilities())))
 }
 
 /// Runs a case if it is selected: `prepare`, and then `steps` on new servers. Empties the storage

@@ -184,7 +184,8 @@ impl Run<'_> {
             && !self.invocation.options.volatile
             && !self.is_clustered()
             && !self.is_exclusive();
-        let is_gated = is_shared && self.report.capabilities.is_some_and(storage::needs_write_gate);
+        let used = self.report.capabilities.map(storage::used_by_new_cluster);
+        let is_gated = is_shared && used.is_some_and(storage::needs_write_gate);
 
         let faults = [
             (has_service, "a failover within the service"),

@@ -1,9 +1,11 @@
 //! Runs the conformance suite on a provider.
 
+use ::storage::ProviderLimits;
 use conformance::{
     CaseOutcome, Exception, ListedCase, Options, ProgressLines, Report, ha_lock, loaded, seal,
     storage,
 };
+use plugin_api::Capabilities;
 use plugin_host::ProviderKind;
 
 use crate::{
@@ -23,6 +25,8 @@ use crate::{
     test_options::TestOptions,
 };
 
+const LIMITS_CASE: ListedCase =
+    ListedCase { id: "S12", title: "the declared limits suffice for a server" };
 const COPY_CASE: ListedCase =
     ListedCase { id: "D06", title: "another copy of the file reads the data" };
 
@@ -81,7 +85,7 @@ pub fn list_cases(target: Option<&Target>, options: &TestOptions) -> Result<Vec<
         let scenarios = Scenario::all(subject.as_ref().is_none_or(Subject::is_clustered));
 
         let mut cases = conformance::cases(&options).await;
-        cases.extend([COPY_CASE, one_server::CASE]);
+        cases.extend([LIMITS_CASE, COPY_CASE, one_server::CASE]);
         cases.extend(scenarios.iter().map(|scenario| scenario.case()));
         cases.retain(|case| options.selects(case.id));
         cases.retain(|case| subject.as_ref().is_none_or(|subject| applies(case.id, subject)));
@@ -153,7 +157,7 @@ fn check_setting_names(subject: &Subject, options: &TestOptions) -> Result<()> {
 /// Returns one report for all of them.
 async fn run(target: &Target, factory: &Factory, options: &Options) -> Result<Report> {
     let opened = factory.opened().await.map_err(|error| Error::new(error.to_string()))?;
-    let has_storage = opened.storage.is_some();
+    let declared = opened.storage.as_ref().map(|storage| storage.capabilities());
     let has_lock = opened.ha_lock.is_some();
     let has_seal = opened.seal.is_some();
 
@@ -175,8 +179,9 @@ async fn run(target: &Target, factory: &Factory, options: &Options) -> Result<Re
         None => whole = Some(report),
         Some(whole) => whole.append(report),
     };
-    if has_storage {
+    if let Some(declared) = declared {
         add(storage::run(factory, options).await);
+        add(limits_case(factory.subject(), declared, options).await);
         if factory.is_loaded() && !factory.options().volatile {
             add(copy_case(factory, options).await);
         }
@@ -191,7 +196,7 @@ async fn run(target: &Target, factory: &Factory, options: &Options) -> Result<Re
         add(loaded::run(factory, options).await);
     }
 
-    if has_storage && has_lock {
+    if declared.is_some() && has_lock {
         delete_keys_of_run(factory, options).await;
     }
     let mut whole = whole.ok_or_else(|| {
@@ -252,6 +257,13 @@ async fn seal_cases(factory: &Factory, options: &Options) -> Result<Report> {
         blobs::save(directory, &factory.subject().about.version, &*seal).await?;
     }
     Ok(report)
+}
+
+/// Runs [`LIMITS_CASE`], which fails for the limits with which a server refuses to initialize.
+async fn limits_case(subject: &Subject, declared: Capabilities, options: &Options) -> Report {
+    let limits = ProviderLimits::new(&subject.about.name, subject.declaration());
+    let body = async { limits.check(declared) };
+    conformance::run_case(options, LIMITS_CASE.id, LIMITS_CASE.title, body).await
 }
 
 /// Runs [`COPY_CASE`], which detects a plugin that keeps its data only in memory.

@@ -50,6 +50,7 @@ mod snapshot_buckets;
 pub mod startup;
 mod storage_accounts;
 mod storage_health;
+mod storage_limits;
 mod systemd;
 mod telemetry;
 mod web_ui;

@@ -8,6 +8,7 @@ use plugin_host::{
     Catalog,
     ProviderKind::{self, HaLock, Seal, Storage},
 };
+use storage::ProviderLimits;
 
 pub use self::linked::Providers;
 use crate::error::Error;
@@ -118,6 +119,12 @@ pub fn provider_name(label: &str) -> &str {
 /// Returns the properties of the storage backend that a stanza selects.
 pub fn properties(catalog: &Catalog, stanza: &Stanza) -> Properties {
     catalog.properties(provider_name(&stanza.label))
+}
+
+/// Returns what checks and explains the limits of the storage backend that a stanza selects.
+pub fn limits(catalog: &Catalog, stanza: &Stanza) -> ProviderLimits {
+    let name = provider_name(&stanza.label);
+    ProviderLimits::new(name, catalog.declaration(Storage, name))
 }
 
 /// Returns the `storage` stanza as a server opens it.

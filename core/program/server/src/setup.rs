@@ -30,6 +30,7 @@ use crate::{
     providers::{open_error, provider_name, storage_stanza},
     seals,
     snapshot_buckets::CloudBuckets,
+    storage_limits,
     telemetry::Telemetry,
 };
 
@@ -108,6 +109,11 @@ async fn start(
     let compared = crate::compared::at_start(config, &storages.data.capabilities());
     settings.compared.store(Arc::new(compared));
 
+    let limits = crate::providers::limits(&plugins.catalog(), &config.storage);
+    storages.data =
+        storage_limits::apply(&storages.data, &config.storage, properties.placement, &limits)
+            .await?;
+
     // Only a shared backend that cannot fence writes itself gets a write gate. The gate wraps the
     // storage only if there is an HA lock, and releasing that lock closes the gate.
     let gate = WriteGate::new(&storages.data, properties);
@@ -120,6 +126,7 @@ async fn start(
 
     let components = NodeComponents {
         storage: stack.storage(),
+        limits: Some(limits),
         cache: stack.cache().cloned(),
         lock: lock.map(|lock| match config.raft {
             Some(_) => Lock::clustered(lock),

@@ -42,10 +42,16 @@ impl Archives {
         force: bool,
     ) -> Result<()> {
         let summary = check_for(&self.storage, archive, force).await?;
-        if force
+        // A cluster on a storage with too low limits can still return to its own snapshots.
+        if (force && self.limits_problem.is_none())
             || checksums::match_seal(&self.protection, active, &summary).await? == Verdict::Intact
         {
             return Ok(());
+        }
+        if let Some(problem) = &self.limits_problem {
+            return Err(Error::invalid(format!(
+                "cannot restore a snapshot with other keys: {problem}"
+            )));
         }
 
         let keys = if self.protection.is_auto() { "autoseal key" } else { "set of unseal keys" };

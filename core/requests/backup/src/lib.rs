@@ -67,7 +67,11 @@ pub struct BackupSettings {
 /// Writes and checks the snapshot archives of a node, and replaces its entries by theirs.
 pub struct Archives {
     storage: Arc<dyn Storage>,
+    /// Name of the storage backend, for errors.
+    backend: String,
     has_gate: bool,
+    /// Why the storage's limits are too low for the data of another cluster.
+    limits_problem: Option<String>,
     cache: Option<Arc<Cache>>,
     protection: Arc<Protection>,
     buckets: Option<Arc<dyn SnapshotBuckets>>,
@@ -82,9 +86,10 @@ pub struct Archives {
 }
 
 impl Archives {
-    /// Creates the archives of the node with this name.
+    /// Creates the archives of the node with this name. `backend` is the name of its storage backend.
     pub fn new(
         store: &barrier::Store,
+        backend: &str,
         cache: Option<Arc<Cache>>,
         protection: &Arc<Protection>,
         node_name: &str,
@@ -92,7 +97,9 @@ impl Archives {
     ) -> Self {
         Self {
             storage: Arc::clone(store.storage()),
+            backend: backend.to_owned(),
             has_gate: store.has_gate(),
+            limits_problem: store.check_minimums().err(),
             cache,
             protection: Arc::clone(protection),
             buckets: settings.buckets,

@@ -35,7 +35,7 @@ use metrics::gauge;
 use pipeline::serve;
 use plugin_api::Storage;
 use seal::{Protection, SHAMIR};
-use storage::{Cache, WriteGate};
+use storage::{Cache, ProviderLimits, WriteGate};
 use supervision::{
     cluster::{
         connectivity::{LocalConnectivity, description},
@@ -61,6 +61,8 @@ use crate::{
 pub struct NodeComponents {
     /// The storage provider, wrapped in the storage layers such as the cache.
     pub storage: Arc<dyn Storage>,
+    /// Checks and explains the provider's limits. With `None`, the node accepts any limits.
+    pub limits: Option<ProviderLimits>,
     /// The storage cache, if it is enabled. The node empties the cache whenever it becomes active,
     /// because another server may have written to the storage.
     pub cache: Option<Arc<Cache>>,
@@ -149,6 +151,7 @@ impl Node {
     pub async fn start(components: NodeComponents) -> Result<Arc<Self>, StartError> {
         let NodeComponents {
             storage,
+            limits,
             cache,
             lock,
             lock_storage,
@@ -168,7 +171,8 @@ impl Node {
         let unused_gate = if lock.is_none() { gate.take() } else { None };
         let lock = lock.unwrap_or_else(Lock::always_free);
 
-        let store = Store::new(storage).placed(settings.storage_placement).behind(gate);
+        let store =
+            Store::new(storage).of_provider(limits).placed(settings.storage_placement).behind(gate);
         let StoredState { state, cleanup } =
             stored::await_state(&store, &lock, cache.as_deref(), &protection, &settings).await?;
         let facts = Facts::new(settings, store, cache, protection, clock, locking, state);
@@ -176,6 +180,7 @@ impl Node {
 
         let archives = Archives::new(
             &facts.store,
+            &facts.settings.storage_kind,
             facts.cache.clone(),
             &facts.protection,
             &facts.own_name(),

@@ -149,12 +149,12 @@ pub fn translate(error: barrier::Error) -> Error {
         barrier::Error::Corrupt { key, .. } | barrier::Error::UnknownTerm { key, .. } => {
             Error::damaged(key, error.clone())
         }
+        barrier::Error::Storage(cause) if error.is_omission() => {
+            with_source(Error::new(Code::Internal, cause.message.clone()), error)
+        }
         barrier::Error::Storage(cause) => match cause.kind {
             ErrorKind::InvalidArgument => with_source(Error::invalid(public), error),
-            ErrorKind::TooLarge => {
-                let public = format!("{public}{}", settings_of_limit(&cause.message));
-                with_source(Error::new(Code::TooLarge, public), error)
-            }
+            ErrorKind::TooLarge => with_source(Error::new(Code::TooLarge, public), error),
             ErrorKind::Full => {
                 let public = "the storage has no space left, so nothing was written; an operator \
                               must free or add space, then retry the request";
@@ -168,21 +168,6 @@ pub fn translate(error: barrier::Error) -> Error {
             _ => Error::io("the storage backend cannot read or write its data", error),
         },
         _ => Error::internal(error),
-    }
-}
-
-/// Returns the end of the error text for an exceeded limit of the storage, which names the settings
-/// that raise the limit. `message` comes from [`plugin_api::Capabilities`] or from the storage.
-fn settings_of_limit(message: &str) -> &'static str {
-    match message.split(':').next().unwrap_or_default() {
-        "put failed due to value being too large" | "the batch has too many bytes" => {
-            "; the storage raft has the setting max_entry_size for this, and etcd and consul have \
-             max_request_bytes"
-        }
-        "the batch has too many writes" | "the batch has too many checks" => {
-            "; the storages etcd and consul have the setting max_txn_ops for this"
-        }
-        _ => "",
     }
 }
 

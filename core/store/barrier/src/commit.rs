@@ -9,7 +9,7 @@
 //! A *check* is a precondition on the version of an entry. The *claim* is the fencing token of the
 //! active node (`claim.rs`).
 
-use std::{sync::Weak, time::Duration};
+use std::{slice, sync::Weak, time::Duration};
 
 use backoff::Moment;
 use bytes::Bytes;
@@ -106,9 +106,19 @@ impl Store {
 
     /// Checks that a batch is within the limits of the storage or the journal.
     pub(crate) fn check_limits(&self, checks: &[Check], writes: &[Write]) -> Result<()> {
-        // In the other modes the store does the checks, without a limit.
-        let checks = if self.mode == Mode::Checked { checks } else { &[] };
-        Ok(self.limits.check_batch(checks, writes)?)
+        let explain = |error| self.explain(error);
+        if self.mode != Mode::Journaled {
+            // Without the storage's checks, the store does them, without a limit.
+            let checks = if self.mode == Mode::Checked { checks } else { &[] };
+            return Ok(self.limits.check_batch(checks, writes).map_err(explain)?);
+        }
+
+        // A record with a write that the storage rejects would block all later commits.
+        let single = self.limits.with_batches(1, self.storage.capabilities().max_batch_bytes);
+        for write in writes {
+            single.check_batch(&[], slice::from_ref(write)).map_err(explain)?;
+        }
+        Ok(self.limits.check_batch(&[], writes)?)
     }
 
     /// Does all writes if every check holds, else none. Returns the versions of the written keys.
@@ -133,7 +143,7 @@ impl Store {
                 Some(writer) => Box::pin(writer.apply(self, checks, writes)).await,
                 None => self.storage.apply(op(), checks, writes).await,
             };
-            return applied.map_err(Error::Storage);
+            return applied.map_err(|error| Error::Storage(self.explain(error)));
         }
 
         // Callers must see a write that the gate has rejected as a failed check of the claim.
@@ -143,6 +153,7 @@ impl Store {
             Err(Error::Storage(error)) if has_claim && !error.maybe_applied && is_gate_shut() => {
                 Err(Error::Storage(deposed()))
             }
+            Err(Error::Storage(error)) => Err(Error::Storage(self.explain(error))),
             applied => applied,
         }
     }

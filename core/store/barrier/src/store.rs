@@ -14,7 +14,7 @@ use parking_lot::{Mutex, RwLock};
 use plugin_api::{
     Capabilities, Check, Entry, Op, Page, Placement, Storage, Version, Write, async_trait,
 };
-use storage::WriteGate;
+use storage::{ProviderLimits, WriteGate};
 
 use crate::{
     Result,
@@ -45,6 +45,8 @@ pub struct Store {
     pub(crate) storage: Arc<dyn Storage>,
     /// Limits of one commit. In journal mode the limits of a batch are those of the journal.
     pub(crate) limits: Capabilities,
+    /// The provider that errors about a limit name.
+    provider: Option<ProviderLimits>,
     pub(crate) mode: Mode,
     /// Lock that each commit holds if the storage does not support checks (preconditions). The lock
     /// contains the unfinished work of the last commit.
@@ -138,12 +140,13 @@ impl Store {
         };
         let limits = match mode {
             Mode::Checked | Mode::Batched => capabilities,
-            Mode::Journaled => capabilities.with_batches(JOURNAL_WRITES_MAX, JOURNAL_BYTES_MAX),
+            Mode::Journaled => journal_limits(capabilities),
         };
 
         Self {
             storage,
             limits,
+            provider: None,
             mode,
             commits: Arc::default(),
             waiting: Arc::default(),
@@ -166,6 +169,27 @@ impl Store {
         self
     }
 
+    /// Tells the store which provider has declared the limits of its storage.
+    #[must_use]
+    pub fn of_provider(mut self, provider: Option<ProviderLimits>) -> Self {
+        self.provider = provider;
+        self
+    }
+
+    /// Fails with cause and remedy if the provider's limits are too low for a new cluster, or for
+    /// the data of another cluster.
+    pub fn check_minimums(&self) -> Result<(), String> {
+        self.provider.as_ref().map_or(Ok(()), |it| it.check(self.storage.capabilities()))
+    }
+
+    /// Names the provider in an error about one of its limits.
+    pub(crate) fn explain(&self, error: plugin_api::Error) -> plugin_api::Error {
+        match &self.provider {
+            Some(provider) => provider.explain(error),
+            None => error,
+        }
+    }
+
     /// Returns the storage below this store.
     pub fn storage(&self) -> &Arc<dyn Storage> {
         &self.storage
@@ -178,7 +202,7 @@ impl Store {
         {
             return Ok(entry.clone());
         }
-        Ok(self.storage.get(op(), key).await?)
+        Ok(self.storage.get(op(), key).await.map_err(|error| self.explain(error))?)
     }
 
     pub(crate) async fn put(&self, key: &str, value: Bytes) -> Result<()> {
@@ -237,6 +261,17 @@ impl Store {
             Mode::Journaled => self.pending.read().clone(),
         }
     }
+}
+
+/// Returns the limits of one commit on a storage without batches.
+fn journal_limits(storage: Capabilities) -> Capabilities {
+    // A single write must fit into `max_batch_bytes` with its key, also if it is a part of a record.
+    // Few keys are long, so they may not take much room from all values.
+    let key_room = storage.max_key_bytes.min(storage.max_batch_bytes / 8);
+    let value_bytes = storage.max_value_bytes.min(storage.max_batch_bytes - key_room);
+    storage
+        .with_entry_limits(storage.max_key_bytes, value_bytes)
+        .with_batches(JOURNAL_WRITES_MAX, JOURNAL_BYTES_MAX)
 }
 
 impl<S: Storage + 'static> From<Arc<S>> for Store {

@@ -17,6 +17,11 @@ use plugin_api::key::{LOCK_KEY, WRITER_KEY};
 
 /// Key of the heartbeat, by which a command recognizes a running server. Any node may write it.
 pub const HEARTBEAT_KEY: &str = "core/in-use";
+/// Key of the marker that all nodes of a shared storage write without batches (`single_writes.rs`).
+/// Release 0.6.0 leaves keys with this prefix out of its snapshots too.
+pub const SINGLE_WRITES_KEY: &str = "core/check-single-writes";
+/// The entries that decide which node may write, and how.
+pub const LOCK_ENTRIES: [&str; 3] = [LOCK_KEY, WRITER_KEY, SINGLE_WRITES_KEY];
 /// The top-level folders in which the server stores its data.
 pub const OWN_PREFIXES: [&str; 7] =
     ["audit/", "auth/", "core/", "local/", "logical/", "namespaces/", "sys/"];
@@ -52,10 +57,10 @@ pub fn has_own_prefix(key: &str) -> bool {
     OWN_PREFIXES.iter().any(|prefix| key.starts_with(prefix))
 }
 
-/// Reports whether an entry decides which node may write. It belongs to the running nodes and not to
+/// Reports whether a key is one of the [`LOCK_ENTRIES`]. It belongs to the running nodes and not to
 /// the data, so nothing may copy, replace or delete it.
 pub fn is_lock_entry(key: &str) -> bool {
-    [LOCK_KEY, WRITER_KEY].contains(&key)
+    LOCK_ENTRIES.contains(&key)
 }
 
 /// Reports whether a value begins with the term and the version of a barrier entry.
@@ -174,7 +179,7 @@ impl Foreign {
     }
 }
 
-/// Shortens and quotes a path for a warning.
-fn shown(path: &str) -> String {
+/// Shortens and quotes a path for a message.
+pub(crate) fn shown(path: &str) -> String {
     format!("{:?}", path.chars().take(SHOWN_CHARS_MAX).collect::<String>())
 }

@@ -393,6 +393,7 @@ impl Servers {
         NodeComponents {
             backup: node::BackupSettings::default(),
             storage: stack.storage(),
+            limits: None,
             cache: stack.cache().cloned(),
             lock,
             lock_storage,

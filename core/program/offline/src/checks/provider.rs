@@ -5,18 +5,19 @@ use std::{collections::BTreeMap, sync::Arc, time::Duration};
 use barrier::Store;
 use config::{Config, LoadedConfig, Stanza};
 use plugin_api::{
-    ErrorKind, Existing, HaLock, Op, Opened, Placement, Properties, Settings, Storage,
+    Capabilities, ErrorKind, Existing, HaLock, Op, Opened, Placement, Properties, Settings, Storage,
 };
 use plugin_host::{Catalog, ProviderKind, Runtime};
 use serde_json::{Value, json};
 use server::criteria::local_folder;
 use server::{
     ProviderInfo, plugins,
-    providers::{provider_name, remedy, storage_stanza},
+    providers::{limits, provider_name, remedy, storage_stanza},
     setup::{address_problem, uses_own_lock},
 };
 
 use super::{Checked, Finding, TIMEOUT, disk, failure, limit, passed, warning, with_warnings};
+use crate::migration::open::is_unused_folder;
 
 /// Time limit for loading plugins, which includes the compilation of WASM components.
 const LOAD_TIMEOUT: Duration = Duration::from_secs(300);
@@ -136,7 +137,8 @@ pub(super) fn storage(catalog: &Catalog, config: &Config, time: Duration) -> Fin
         }
         let inspected = provider.inspect(Settings::new(stanza.flat()));
         // A backend that can be inspected is not opened, because a server may be using its files.
-        if inspected.map_err(|error| failure(format!("{subject}: {error}")))?.is_some() {
+        if let Some(declared) = inspected.map_err(|error| failure(format!("{subject}: {error}")))? {
+            check_limits(&catalog, stanza, declared, !is_unused_folder(&catalog, stanza))?;
             let uses =
                 folder.map(|it| format!(" and can use {}", it.display())).unwrap_or_default();
             return Ok(passed(format!("{subject} has valid settings{uses}")));
@@ -146,7 +148,8 @@ pub(super) fn storage(catalog: &Catalog, config: &Config, time: Duration) -> Fin
         let Opened { storage, ha_lock, .. } = open(&catalog, kind, stanza, &subject).await?;
         let storage = storage.ok_or_else(|| wrong_kind(kind, stanza))?;
         let lock = ha_lock.as_deref();
-        let checked = test_storage(op, &config, &subject, &storage, lock, properties).await;
+        let checked =
+            test_storage(op, &catalog, &config, &subject, &storage, lock, properties).await;
         // The result of the calls says more than an error of `close`.
         drop(storage.close().await);
         checked
@@ -157,6 +160,7 @@ pub(super) fn storage(catalog: &Catalog, config: &Config, time: Duration) -> Fin
 /// it.
 async fn test_storage(
     op: Op,
+    catalog: &Catalog,
     config: &Config,
     subject: &str,
     storage: &Arc<dyn Storage>,
@@ -176,6 +180,7 @@ async fn test_storage(
     {
         return Err(failure(problem));
     }
+    check_limits(catalog, &config.storage, storage.capabilities(), is_initialized)?;
     if properties.placement == Placement::Memory {
         return Ok(warning(format!(
             "{subject} loses all data when the server stops; use it only for tests"
@@ -189,6 +194,18 @@ async fn test_storage(
     };
     test_lock(op, subject, lock).await?;
     Ok(passed(format!("{subject} answers and {state}, and its HA lock works")))
+}
+
+/// Ends a check if the limits of a storage are too low. That is only a warning if the storage may
+/// have data, because a server still opens it.
+fn check_limits(
+    catalog: &Catalog,
+    stanza: &Stanza,
+    declared: Capabilities,
+    may_have_data: bool,
+) -> Checked<()> {
+    let checked = limits(catalog, stanza).check(declared);
+    checked.map_err(|problem| if may_have_data { warning(problem) } else { failure(problem) })
 }
 
 /// Checks the provider of an `ha_storage` stanza.
@@ -299,7 +316,10 @@ pub(super) async fn open(
     let name = provider_name(&stanza.label);
     let error = match catalog.open_existing(kind, name, Settings::new(stanza.flat())).await {
         Ok(Existing::Open(opened)) => return Ok(opened),
-        Ok(Existing::NoTables(_)) => {
+        Ok(Existing::NoTables(declared)) => {
+            if kind == ProviderKind::Storage {
+                check_limits(catalog, stanza, declared, false)?;
+            }
             let text = format!("{subject} answers; the server creates its tables at the start");
             return Err(passed(text));
         }

@@ -87,6 +87,8 @@ pub(super) async fn inspect(catalog: &Catalog, config: &Config) -> Result<Capabi
         open::close(storage.as_ref(), "the destination").await;
         checked.map_err(|error| Error::at(&stanza.location, error))?;
     }
+
+    open::check_limits(catalog, stanza, limits)?;
     Ok(limits)
 }
 

@@ -8,13 +8,15 @@ use std::{
 
 use cluster::PeerTransport;
 use config::{Config, MigrationConfig, Stanza};
-use plugin_api::{ErrorKind, Existing, Membership, Placement, Settings, Storage, Transport};
+use plugin_api::{
+    Capabilities, ErrorKind, Existing, Membership, Placement, Settings, Storage, Transport,
+};
 use plugin_host::{Catalog, ProviderKind};
 use server::{
     criteria::local_folder,
     error::{Error, Result},
     plugins,
-    providers::{open_error, properties, provider_name},
+    providers::{limits, open_error, properties, provider_name},
 };
 use storage::{Limits, Retry};
 
@@ -203,7 +205,20 @@ pub(crate) async fn writable(
         }
         _ => open_error(stanza, &error),
     })?;
-    Ok(with_layers(storage))
+
+    match storage::choose_batches(&storage, properties(catalog, stanza).placement).await {
+        Ok(used) => Ok(with_layers(used)),
+        Err(error) => {
+            close(storage.as_ref(), role).await;
+            Err(failed(&format!("read the {role}"), limits(catalog, stanza).explain(error)))
+        }
+    }
+}
+
+/// Fails if the limits of a storage are too low for the data that a command would write to it.
+pub(crate) fn check_limits(catalog: &Catalog, stanza: &Stanza, declared: Capabilities) -> Result {
+    let checked = limits(catalog, stanza).check(declared);
+    checked.map_err(|problem| Error::at(&stanza.location, problem))
 }
 
 /// Reports whether a stanza names a local storage whose folder is missing or empty.

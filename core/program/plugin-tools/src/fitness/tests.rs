@@ -19,7 +19,7 @@ async fn report(contract: &str, cases: &str) -> Report {
     let options = Options::of(Class::Full);
     let mut report = conformance::run_case(&options, "X01", "", async { Ok(()) }).await;
     report.contract = contract.to_owned();
-    let capabilities = Capabilities::basic().with_batches(10, 1_000).with_checks();
+    let capabilities = Capabilities::basic().with_batches(100, 1 << 20).with_checks();
     report.capabilities = contract.contains("storage").then_some(capabilities);
 
     report.cases.extend(cases.split(' ').map(|id| Case {

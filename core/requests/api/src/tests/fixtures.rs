@@ -112,6 +112,7 @@ pub(super) async fn node(
     let components = NodeComponents {
         backup: node::BackupSettings::default(),
         storage,
+        limits: None,
         cache: None,
         lock,
         lock_storage: None,

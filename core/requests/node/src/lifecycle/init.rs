@@ -86,6 +86,7 @@ impl Node {
                 return Err(already_initialized());
             }
 
+            self.facts.store.check_minimums().map_err(Error::invalid)?;
             let token_key = token_key(&request.root_token_pgp_key)?;
             // Vault may have written to the storage since this server was started.
             self.facts.store.check_origin().await.map_err(barrier_error)?;

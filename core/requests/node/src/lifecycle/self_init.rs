@@ -159,6 +159,9 @@ impl Node {
                 return Ok(SelfInitOutcome::NotNeeded);
             }
 
+            if let Err(problem) = self.facts.store.check_minimums() {
+                return Ok(SelfInitOutcome::Failed(problem));
+            }
             self.facts.store.check_origin().await.map_err(barrier_error)?;
             let without_keys = params(&InitRequest::default());
             let keys = self.facts.protection.prepare(&without_keys).await.map_err(seal_error)?;

@@ -46,6 +46,16 @@ impl FlakyStorage {
         Self { batch_bytes_max: Some(bytes), ..Self::default() }
     }
 
+    /// Returns a storage with the lowest limits of an entry, and with these limits of a batch.
+    pub(super) fn with_minimums(writes: usize, bytes: usize) -> Self {
+        Self {
+            batch_max: writes.into(),
+            batch_bytes_max: Some(bytes),
+            key_bytes_max: Some(storage::KEY_BYTES_MIN),
+            ..Self::with_max_value_bytes(storage::VALUE_BYTES_MIN)
+        }
+    }
+
     /// Makes the test storage apply the next batch, but return a timeout.
     pub(super) fn time_out_next(&self) {
         self.times_out.store(true, Ordering::SeqCst);

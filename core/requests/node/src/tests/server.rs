@@ -176,6 +176,7 @@ impl Server {
         NodeComponents {
             backup: crate::BackupSettings::default(),
             storage,
+            limits: None,
             cache: None,
             lock: None,
             lock_storage: None,

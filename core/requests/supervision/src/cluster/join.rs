@@ -259,6 +259,11 @@ impl Joining {
             return Ok(JoinOutcome::Accepted);
         }
 
+        // A cluster that only provides the HA lock sends no data to this node's storage.
+        if self.facts.lock_storage().is_none() {
+            self.facts.store.check_minimums().map_err(Error::invalid)?;
+        }
+
         let mut failures = Vec::new();
         for address in target.contact.nodes().await? {
             match self.join_through(target, &address).await {

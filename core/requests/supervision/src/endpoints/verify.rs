@@ -46,7 +46,6 @@ impl Start {
 }
 
 #[derive(JsonSchema, Serialize)]
-#[expect(clippy::struct_field_names, reason = "the names are those of the API")]
 struct Limits {
     /// Maximum length of a key.
     max_key_bytes: usize,
@@ -54,6 +53,9 @@ struct Limits {
     max_value_bytes: usize,
     /// Maximum length of a key and its value together.
     max_entry_bytes: usize,
+    /// Why the limits are too low for the data of another cluster. Absent if they are not.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    problem: Option<String>,
 }
 
 pub(super) fn routes(routes: &mut Routes<Services>) {
@@ -104,5 +106,6 @@ async fn limits(sys: &Services, _: Context<'_>, _: Nothing) -> Result<Reply<Limi
         max_key_bytes: limits.key_bytes,
         max_value_bytes: limits.value_bytes,
         max_entry_bytes: limits.entry_bytes,
+        problem: sys.part::<Facts>()?.store.check_minimums().err(),
     })
 }

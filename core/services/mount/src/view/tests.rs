@@ -27,18 +27,3 @@ fn barrier_errors_are_translated() {
     let wrapped = Error::internal(translate(storage(ErrorKind::Unavailable)));
     assert!(is_store_failure(&wrapped));
 }
-
-#[test]
-fn limits_of_the_storage_name_their_settings() {
-    let limits = plugin_api::Capabilities::basic().with_batches(2, 10).with_entry_limits(5, 8);
-    let put = |key: &str, bytes| plugin_api::Write::Put(key.to_owned(), vec![0; bytes].into());
-    for (writes, end) in [
-        (vec![put("a", 9)], "max_entry_size for this, and etcd and consul have max_request_bytes"),
-        (vec![put("a", 8); 2], "max_request_bytes"),
-        (vec![put("a", 0); 3], "max_txn_ops for this"),
-        (vec![put("abcdef", 0)], "the limit is 5"),
-    ] {
-        let error = translate(limits.check_batch(&[], &writes).unwrap_err().into());
-        assert!(error.public.ends_with(end), "{error}");
-    }
-}

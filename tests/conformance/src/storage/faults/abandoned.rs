@@ -2,6 +2,9 @@
 //!
 //! Each [`Outage`] makes writes fail on an instance of its own, and ends after their calls. From then
 //! on, their keys must not change. While its call runs, a write may wait for a connection.
+//!
+//! The rule also holds for a storage with batches and checks. The server's fencing token protects
+//! only its commits, and not the seal's keys, the steps of a restore, or a migration.
 
 use std::time::Duration;
 
@@ -13,8 +16,8 @@ use tokio::time::{Instant, sleep, sleep_until, timeout_at};
 use super::{LATE_MAX, ProxiedStorage, proxied, short_op, wait_until_usable};
 use crate::{
     Direction,
-    case::{Verdict, ensure, needs_traffic, not_required, suite_error},
-    storage::{Context, Suite, op, read},
+    case::{Verdict, ensure, needs_traffic, skip, suite_error},
+    storage::{Context, LATE_WRITE_TIME, NEEDS_FULL_RUN, Suite, op, read},
 };
 
 /// Timeout of a call that gets no answer.
@@ -25,8 +28,6 @@ const LONG_DEADLINE: Duration = Duration::from_millis(1_500);
 const SEND_TIME: Duration = Duration::from_millis(150);
 /// Time in which the service must apply a write that it has received before the deadline.
 const APPLY_TIME_MAX: Duration = Duration::from_secs(2);
-/// Reason to skip a storage that needs no write gate. `F11` tests the late writes of such a storage.
-const FENCED: &str = "the storage has batches and checks, so the server fences its late writes";
 
 /// A network fault that makes the server abandon a write.
 #[derive(Clone, Copy)]
@@ -48,7 +49,8 @@ struct Call {
     /// Kind of the write, for the failure message.
     name: &'static str,
     check: Option<Check>,
-    write: Write,
+    /// The writes of the call. The case observes the key of the first one.
+    writes: Vec<Write>,
 }
 
 /// Writes whose calls have ended, and the open instance that may still send them.
@@ -67,8 +69,9 @@ pub(super) async fn run(suite: &mut Suite<'_>) {
 }
 
 async fn late_writes(cx: &Context<'_>) -> Verdict {
-    if cx.caps.atomic_batch() && cx.caps.checks {
-        return not_required(FENCED);
+    // Without batches and checks, every write of the server depends on this rule.
+    if cx.is_quick() && cx.factory.is_fenced(cx.caps) {
+        return skip(NEEDS_FULL_RUN);
     }
 
     let mut all = Vec::new();
@@ -82,7 +85,7 @@ async fn late_writes(cx: &Context<'_>) -> Verdict {
         // This write may meet a closed connection. `F02` and `F10` judge the recovery.
         let _ = proxied.storage.put(short_op(), &cx.key("next"), Bytes::from("v")).await;
     }
-    sleep(Duration::from_secs(cx.sized(2, 15) as u64)).await;
+    sleep(cx.pick(Duration::from_secs(2), LATE_WRITE_TIME)).await;
 
     for abandoned in &all {
         abandoned.ensure_unchanged(cx).await?;
@@ -99,7 +102,7 @@ async fn abandon<'a>(cx: &'a Context<'_>, outage: Outage) -> Verdict<Abandoned<'
     outage.begin(&proxied, &calls).await;
     outage.attempt(&proxied, &calls).await;
 
-    let reads = calls.iter().map(|call| read(&cx.storage, call.write.key()));
+    let reads = calls.iter().map(|call| read(&cx.storage, call.key()));
     let values = try_join_all(reads).await?;
 
     match outage {
@@ -119,19 +122,32 @@ async fn prepare_calls(
 ) -> Verdict<Vec<Call>> {
     let key = |name: &str| cx.key(&format!("{}-{name}", outage as u8));
     let store = async |name: &str| storage.put(op(), &key(name), Bytes::from("old")).await;
-    let (_, _, version) = tokio::try_join!(store("put"), store("delete"), store("swap"))?;
+    let (_, _, version, _) =
+        tokio::try_join!(store("put"), store("delete"), store("swap"), store("batch"))?;
 
     let put = |name: &str| Write::Put(key(name), Bytes::from("late"));
     let mut calls = vec![
-        Call { name: "a put", check: None, write: put("put") },
-        Call { name: "a deletion", check: None, write: Write::Delete(key("delete")) },
+        Call { name: "a put", check: None, writes: vec![put("put")] },
+        Call { name: "a deletion", check: None, writes: vec![Write::Delete(key("delete"))] },
     ];
 
     if cx.caps.checks || cx.factory.own_key_checks() {
         let check = Some(Check::VersionIs(key("swap"), version));
-        calls.push(Call { name: "a put with a check", check, write: put("swap") });
+        calls.push(Call { name: "a put with a check", check, writes: vec![put("swap")] });
+    }
+    if cx.caps.atomic_batch() {
+        let check = cx.caps.checks.then(|| Check::Absent(key("none")));
+        calls.push(Call { name: "a batch", check, writes: vec![put("batch"), put("second")] });
     }
     Ok(calls)
+}
+
+// === impl Call ===
+
+impl Call {
+    fn key(&self) -> &str {
+        self.writes.first().map_or("", Write::key)
+    }
 }
 
 // === impl Outage ===
@@ -162,9 +178,9 @@ impl Outage {
             _ => deadline + LATE_MAX,
         };
 
-        let writes = join_all(calls.iter().map(|call| {
-            proxied.storage.apply(op, call.check.as_slice(), std::slice::from_ref(&call.write))
-        }));
+        let writes = join_all(
+            calls.iter().map(|call| proxied.storage.apply(op, call.check.as_slice(), &call.writes)),
+        );
         let break_connections = async {
             if let Self::Broken = self {
                 sleep(SEND_TIME).await;
@@ -200,7 +216,7 @@ async fn disconnect(ProxiedStorage { proxy, storage, .. }: &ProxiedStorage<'_>, 
     proxy.down();
 
     let op = Op::within(DEADLINE);
-    let reads = join_all(calls.iter().map(|call| storage.get(op, call.write.key())));
+    let reads = join_all(calls.iter().map(|call| storage.get(op, call.key())));
     let _ = timeout_at(op.deadline.into(), reads).await;
 }
 
@@ -210,7 +226,7 @@ impl Abandoned<'_> {
     /// Fails the case if a write has taken effect since the end of its outage.
     async fn ensure_unchanged(&self, cx: &Context<'_>) -> Verdict {
         for (call, value) in self.calls.iter().zip(&self.values) {
-            let current = read(&cx.storage, call.write.key()).await?;
+            let current = read(&cx.storage, call.key()).await?;
 
             ensure(current == *value, || {
                 format!(

@@ -46,7 +46,8 @@ type Storage interface {
 }
 
 // Capabilities describes a storage. With Checks, the server can build its HA lock on the storage.
-// Without Checks and a MaxBatchOps of more than 1, a cluster uses the slower timed write gate.
+// Without Checks, or with small batches, a cluster uses the slower timed write gate. The SDK
+// reference lists the minimum of each limit.
 type Capabilities struct {
 	// Checks declares that Apply evaluates checks atomically with the writes.
 	Checks bool

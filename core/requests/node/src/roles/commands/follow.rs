@@ -65,6 +65,9 @@ impl Command<'_> {
 
     async fn check_enable(&self) -> Result<()> {
         self.require_mode(Mode::Disabled)?;
+        let node = self.node.upgrade().ok_or_else(no_longer_active)?;
+        node.facts.store.check_minimums().map_err(Error::invalid)?;
+
         if self.kind == Kind::Dr
             && Role::read(self.transaction, Kind::Performance).await?.mode != Mode::Disabled
         {

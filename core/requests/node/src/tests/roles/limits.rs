@@ -6,6 +6,7 @@ use logical::Code;
 use plugin_api::{Op, Storage, Write};
 use replication::Kind::{self, Dr, Performance};
 use serde_json::{Value, json};
+use storage::{BATCH_BYTES_MIN, BATCH_OPS_MIN, KEY_BYTES_MIN, VALUE_BYTES_MIN};
 
 use super::{assert_refused, until_reported};
 use crate::tests::{
@@ -21,6 +22,34 @@ async fn with_small_secondary() -> (Site, Site) {
     let west = Site::start("west").await;
     west.write("sys/mounts/kv", json!({"type": "kv"})).await;
     (west, Site::start_on("east", FlakyStorage::with_max_value_bytes(64 << 10)).await)
+}
+
+#[tokio::test]
+async fn clusters_on_the_minimum_limits_replicate() {
+    let batches = || FlakyStorage::with_minimums(BATCH_OPS_MIN, BATCH_BYTES_MIN);
+    let journal = || FlakyStorage::with_minimums(1, KEY_BYTES_MIN + VALUE_BYTES_MIN);
+    let secret = json!({"k": "v".repeat(50_000)});
+
+    for (kind, primary, secondary) in
+        [(Dr, batches(), journal()), (Performance, journal(), batches())]
+    {
+        let west = Site::start_on("west", primary).await;
+        let mut east = Site::start_on("east", secondary).await;
+        west.write("sys/namespaces/team", json!({})).await;
+        west.write("team/sys/mounts/kv", json!({"type": "kv"})).await;
+        for number in 0..4 {
+            west.write(&format!("team/kv/{number}"), secret.clone()).await;
+        }
+
+        east.join(kind, &west).await;
+        west.write("team/kv/later", secret.clone()).await;
+        west.write("team/auth/token/create", json!({"policies": ["default"]})).await;
+        east.catch_up(kind, &west).await;
+        match kind {
+            Dr => assert_eq!(east.replicated_entries().await, west.replicated_entries().await),
+            Performance => assert_eq!(east.get("team/kv/later", "").await.unwrap(), secret),
+        }
+    }
 }
 
 #[tokio::test]

@@ -70,6 +70,13 @@ pub(super) fn check_new_cluster(args: &Args, pair: &Pair) -> Outcome<Limits> {
     }
 
     let reply = session.find(context, &ApiRequest::get("sys/storage/limits"))?;
+    if let Some(problem) = reply.as_ref().and_then(|it| it.data()?.get("problem")?.as_str()) {
+        return Err(Failure::Remote(format!(
+            "The new cluster cannot take the data: {}. Nothing was changed.",
+            printable(problem)
+        )));
+    }
+
     let limit = |name| Some((name, reply.as_ref()?.data()?.get(name)?.as_u64()?.to_string()));
     let limits: Option<Limits> = LIMITS.into_iter().map(limit).collect();
     limits.ok_or(Failure::remote("The new cluster does not name its limits. Upgrade it."))
