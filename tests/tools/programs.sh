@@ -438,10 +438,13 @@ release_programs() {
 # Builds the server of an earlier release, for the tests of upgrades.
 release() {
   local program="$TOOLS/strongroom-$1" features=import folder shared
+  # The tests exchange plugin files with the last release. An earlier run may have built it without these features.
+  if [ "$1" = "$LAST_RELEASE" ]; then
+    features+=,native,wasm,plugin-tools
+    [[ $("$program" plugin new -h 2>&1) == "Usage: strongroom plugin new"* ]] || rm -f "$program"
+  fi
   [ ! -x "$program" ] || return 0
   git cat-file -e "$1" 2>/dev/null || { stand_in "$program" "needs the commit $1: git fetch --unshallow" && return; }
-  # The tests exchange plugin files with the last release.
-  [ "$1" != "$LAST_RELEASE" ] || features+=,native,wasm,plugin-tools
   folder=$(mktemp -d)
   shared=$(realpath -m "$TARGET/releases")
   # With the times of the commit, cargo would take the crates of the release that it has built last for fresh.
