@@ -109,7 +109,7 @@ pub(crate) fn detect_language(folder: &Path) -> Result<Language> {
 
     if has("Cargo.toml") {
         Ok(Language::Rust)
-    } else if has("go.mod") && has("sdk/exports.map") {
+    } else if has("go.mod") && sdk_version::is_used(folder, Language::Go) {
         Ok(Language::Go)
     } else if has("app.py") {
         Ok(Language::Python)

@@ -71,6 +71,7 @@ pub(crate) fn contains(language: Language, path: &str) -> bool {
 pub(crate) fn is_used(project: &Path, language: Language) -> bool {
     let Layout { marker, reference: (file, text), .. } = layout(language);
     project.join(marker).is_file()
+        || recorded(project, language).is_some_and(|version| version.contains('+'))
         || bounded::read_text(project.join(file), bounded::FILE_BYTES_MAX)
             .is_ok_and(|content| content.contains(text))
 }

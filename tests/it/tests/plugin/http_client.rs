@@ -68,17 +68,19 @@ async fn network_faults_have_the_errors_of_the_contract() {
     use ErrorKind::{Timeout, Unavailable};
     let closed = format!("http://127.0.0.1:{}", free_port().unwrap());
     let plaintext = serve(response("200 OK", ""), false).await.replace("http:", "https:");
+    let stalled = serve(String::new(), true).await.replace("http:", "https:");
     let overlong = response("200 OK", &"x".repeat((1 << 20) + 1));
 
     for (url, kind, has_responded) in [
         (closed, Unavailable, false),
         (plaintext, Unavailable, false),
+        (stalled, Unavailable, false),
         (serve(UNFINISHED.into(), false).await, Unavailable, true),
         (serve(overlong, false).await, Unavailable, true),
-        (serve(String::new(), true).await, Timeout, true),
+        (serve(String::new(), true).await, Timeout, false),
         (serve(UNFINISHED.into(), true).await, Timeout, true),
     ] {
-        let time = Duration::from_millis(if kind == Timeout { 200 } else { 30_000 });
+        let time = Duration::from_millis(if kind == Timeout { 2_000 } else { 30_000 });
         let error = post(&url, time).await.err().unwrap();
 
         assert_eq!((error.kind, error.maybe_applied), (kind, has_responded), "{error}");

@@ -10,11 +10,9 @@ use std::{
 
 use crate::{
     plugin::projects::{CommandOutput, Lang, Projects},
-    support::{self, repository},
+    support::{last_release, repository},
 };
 
-/// The last release whose projects do not record the digests of their SDK.
-const RELEASE_0_6_0: &str = "9bd2f78a";
 /// Each language, the folder with the records of its SDK, and a file of the SDK in that folder.
 const LAYOUTS: [(&str, &str, &str); 5] = [
     ("rust", "sdk", "core/plugin-api/src/lib.rs"),
@@ -152,6 +150,24 @@ fn a_file_that_both_have_changed_stops_the_update() {
 }
 
 #[test]
+fn a_copy_that_was_moved_away_is_restored() {
+    for (lang, records, file) in LAYOUTS {
+        let projects = Projects::new();
+        projects.plugin(&format!("new -lang={lang} mine")).exits(0);
+        let project = projects.path("mine");
+        fs::write(project.join("Makefile"), "all:\n").unwrap();
+        let before = tree(&project);
+
+        let copy = project.join(records);
+        let copy = if lang == "c" { copy.join(file) } else { copy };
+        fs::rename(copy, projects.path("saved")).unwrap();
+        projects.plugin("update mine").exits(0).prints(&[&format!("added     {records}/{file}")]);
+
+        assert!(tree(&project) == before, "{lang}");
+    }
+}
+
+#[test]
 fn an_update_changes_nothing_outside_the_copy() {
     let (projects, project) = outdated_project();
     let digests = fs::read_to_string(project.join("wit/SDK_FILES")).unwrap();
@@ -192,12 +208,12 @@ fn only_a_project_with_a_copy_is_updated() {
 
 #[test]
 #[ignore = "slow: tests/run full runs it"]
-fn projects_of_0_6_0_build_after_an_update() {
+fn projects_of_the_last_release_build_after_an_update() {
     let projects = Projects::optimised();
     for lang in [Lang::C, Lang::Go, Lang::Python, Lang::Js, Lang::Rust] {
         for kind in ["storage", "ha-lock", "seal"] {
             let (word, name) = (lang.word(), format!("{}-{kind}", lang.word()));
-            let mut old = Command::new(support::release(RELEASE_0_6_0));
+            let mut old = Command::new(last_release());
             old.args([
                 "plugin",
                 "new",

@@ -4,6 +4,7 @@ It listens on 127.0.0.1 and has the API of the transit engine of Vault and OpenB
 "development"."""
 
 import base64
+import contextlib
 import hashlib
 import hmac
 import json
@@ -72,6 +73,11 @@ class Kms(BaseHTTPRequestHandler):
         self.wfile.write(content)
 
     do_POST = do_GET
+
+    def handle(self):
+        # The suite breaks connections on purpose.
+        with contextlib.suppress(ConnectionError):
+            super().handle()
 
     def log_message(self, *_):
         """Prints nothing: the suite sends thousands of requests."""

@@ -1,12 +1,14 @@
 //! The HTTP client of a native library: reqwest with rustls.
 
-use std::{error::Error as _, iter};
+use std::{error::Error as _, iter, time::Duration};
 
 use plugin_api::{Error, ErrorKind, Op, Result};
 use reqwest::redirect::Policy;
 
 /// Maximum size of a response body, in bytes.
 const RESPONSE_BYTES_MAX: usize = 1 << 20;
+/// Maximum time for connecting, including the TLS handshake.
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// HTTP methods that this plugin uses.
 #[derive(Clone, Copy)]
@@ -30,8 +32,8 @@ impl Client {
     pub(crate) fn new() -> Result<Self> {
         // A redirect, or a proxy from the server's environment, would take the credentials to a
         // host that the stanza does not name.
-        let client = reqwest::Client::builder().redirect(Policy::none()).no_proxy().build();
-        client.map(Self).map_err(|error| {
+        let client = reqwest::Client::builder().redirect(Policy::none()).no_proxy();
+        client.connect_timeout(CONNECT_TIMEOUT).build().map(Self).map_err(|error| {
             Error::config(format!("the HTTP client cannot start: {}", causes(error)))
         })
     }
@@ -57,7 +59,7 @@ impl Client {
         let mut response = request.timeout(op.remaining()).send().await.map_err(failed)?;
 
         let mut body = Vec::new();
-        while let Some(chunk) = response.chunk().await.map_err(failed)? {
+        while let Some(chunk) = response.chunk().await.map_err(|it| failed(it).maybe_applied())? {
             if body.len() + chunk.len() > RESPONSE_BYTES_MAX {
                 let message = "the response is too long to be from the KMS";
                 return Err(Error::new(ErrorKind::Unavailable, message).maybe_applied());
@@ -71,18 +73,18 @@ impl Client {
 /// Converts an error of reqwest. After an error without `maybe_applied`, a sealed server retries
 /// at once.
 fn failed(error: reqwest::Error) -> Error {
-    let (kind, what, is_sent) = if error.is_builder() {
+    let (kind, what, is_reached) = if error.is_builder() {
         (ErrorKind::InvalidArgument, "the URL or a header is invalid", false)
     } else if error.is_connect() {
         (ErrorKind::Unavailable, "the KMS cannot be reached", false)
     } else if error.is_timeout() {
-        (ErrorKind::Timeout, "the KMS did not answer in time", true)
+        (ErrorKind::Timeout, "the KMS did not answer in time", false)
     } else {
         (ErrorKind::Unavailable, "the connection to the KMS broke", true)
     };
 
     let error = Error::new(kind, format!("{what}: {}", causes(error)));
-    if is_sent { error.maybe_applied() } else { error }
+    if is_reached { error.maybe_applied() } else { error }
 }
 
 /// Returns the text of an error with its causes. It omits the URL, which may contain a secret.
