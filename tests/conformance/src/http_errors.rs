@@ -5,8 +5,8 @@ use std::time::Duration;
 use plugin_api::{Error, ErrorKind, Op, Result};
 
 use crate::{
-    Proxy,
-    case::{Verdict, ensure, fail, not_required},
+    Lack, Proxy,
+    case::{Verdict, ensure, fail, skip},
 };
 
 /// The statuses that the proxy injects.
@@ -16,11 +16,7 @@ pub(crate) const TEMPORARY: [u16; 2] = [503, 429];
 
 /// Skips the case unless the proxy can respond in place of the service.
 pub(crate) fn needs_http(proxy: &Proxy) -> Verdict {
-    if proxy.is_http() {
-        Ok(())
-    } else {
-        not_required("the suite injects error responses only into HTTP/1 without TLS")
-    }
+    if proxy.is_http() { Ok(()) } else { skip(Lack::PlainHttp.reason()) }
 }
 
 /// Returns the context for a call that must fail. A provider may retry until the deadline.

@@ -13,6 +13,8 @@ pub(crate) const NOT_REQUIRED: &str = " (not required)";
 pub enum Lack {
     /// A proxy between the provider and its service.
     Network,
+    /// HTTP/1 without TLS, the only protocol into which the proxy can inject error responses.
+    PlainHttp,
     /// A way to kill the provider's service.
     Crash,
     /// A way to rotate the key of a seal.
@@ -26,8 +28,14 @@ pub enum Lack {
 }
 
 impl Lack {
-    const NAMED: [Self; 5] =
-        [Self::Network, Self::Crash, Self::Rotation, Self::SealOutage, Self::SecondInstance];
+    const NAMED: [Self; 6] = [
+        Self::Network,
+        Self::PlainHttp,
+        Self::Crash,
+        Self::Rotation,
+        Self::SealOutage,
+        Self::SecondInstance,
+    ];
 
     /// Returns the reason with which a case is skipped.
     pub const fn reason(self) -> &'static str {
@@ -36,6 +44,7 @@ impl Lack {
                 "the suite knows no service; if there is one, add -address-setting or implement \
                  Factory::network"
             }
+            Self::PlainHttp => "the suite injects error responses only into HTTP/1 without TLS",
             Self::Crash => {
                 "the service cannot be killed; add -kill-command and -start-command, or implement \
                  Environment::crash"

@@ -23,6 +23,8 @@ pub(crate) struct Facts {
     pub(crate) is_local: bool,
     /// The case `D01` has killed no process.
     pub(crate) lacks_kill: bool,
+    /// The address of the service is an HTTPS URL, so the provider must handle HTTP errors.
+    pub(crate) uses_https: bool,
 }
 
 /// A way to use a provider.
@@ -72,13 +74,19 @@ impl Run<'_> {
         let why = if self.report.is_partial {
             "only selected cases ran".to_owned()
         } else if self.report.class == Class::Quick {
-            "a quick run decides nothing".to_owned()
+            // Without `-class`, the reason for skipping the real server also makes a run quick.
+            let mut server = self.cases(wanted).filter(|case| case.id == "R01");
+            let gap = server.find_map(|case| self.gap(case, wanted));
+            format!(
+                "the run was quick{}",
+                gap.map(|it| format!(", and lacks {it}")).unwrap_or_default()
+            )
         } else if !gaps.is_empty() {
             format!("the run lacks {}", gaps.join(", "))
         } else {
             return Fit::Yes;
         };
-        Fit::NotShown(format!("{why}\n{}", command::advice(self, wanted)))
+        Fit::NotShown(why + &command::advice(self, wanted))
     }
 
     /// Returns the reason why the provider must not be used in this way, if the run has found one.
@@ -130,11 +138,12 @@ impl Run<'_> {
 
     /// Returns what the run lacks for a case, if the case was skipped and the use needs it.
     fn gap(&self, case: &Case, wanted: Use) -> Option<String> {
-        let Facts { has_service, .. } = self.facts;
+        let Facts { has_service, uses_https, .. } = self.facts;
         let (lack, why) = case.lack()?;
 
         let (is_needed, name) = match lack {
             Lack::Network => (has_service, "faults of the network"),
+            Lack::PlainHttp => (uses_https, "HTTP errors (test with an http:// address)"),
             Lack::Crash => (has_service, "a crash of the service"),
             Lack::Rotation => {
                 let has_rotation = has_service && !self.invocation.options.has_fixed_key();
@@ -188,6 +197,8 @@ impl Run<'_> {
         let is_gated = is_shared && used.is_some_and(storage::needs_write_gate);
 
         let faults = [
+            (has_service, "a certificate with a wrong name"),
+            (has_service, "changes of the clock"),
             (has_service, "a failover within the service"),
             (self.is_clustered(), "a network partition between the nodes"),
             (is_gated, LATE_WRITES),

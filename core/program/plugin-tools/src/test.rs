@@ -2,8 +2,8 @@
 
 use ::storage::ProviderLimits;
 use conformance::{
-    CaseOutcome, Exception, ListedCase, Options, ProgressLines, Report, ha_lock, loaded, seal,
-    storage,
+    CaseOutcome, Class, Exception, ListedCase, Options, ProgressLines, Report, ha_lock, loaded,
+    seal, storage,
 };
 use plugin_api::Capabilities;
 use plugin_host::ProviderKind;
@@ -66,10 +66,12 @@ pub fn test(target: &Target, options: &TestOptions) -> Result<Report> {
         }
 
         report.subject = about;
+        let address = options.address_setting.as_ref().and_then(|it| factory.subject().address(it));
         let facts = Facts {
             has_service: factory.has_service(),
             is_local: factory.subject().is_local(),
             lacks_kill: !factory.has_killed(),
+            uses_https: address.is_some_and(|address| address.starts_with("https://")),
         };
         report.fitness = fitness::of(&report, facts, &Invocation { target, options });
         Ok(report)
@@ -173,6 +175,12 @@ async fn run(target: &Target, factory: &Factory, options: &Options) -> Result<Re
     let one_server = OneServer::prepare(target, factory, &opened, options).await;
     // Some cases reopen the provider, and must have the only handle.
     drop(opened);
+
+    // A run that cannot decide must not put the load of a full run on somebody's data by default.
+    let cannot_decide = one_server.as_ref().is_some_and(OneServer::is_skipped);
+    let is_quick = cannot_decide && options.only.is_empty() && !factory.options().names_class();
+    let class = if is_quick { Class::Quick } else { options.class };
+    let options = &Options { class, ..options.clone() };
 
     let mut whole: Option<Report> = None;
     let mut add = |report: Report| match &mut whole {

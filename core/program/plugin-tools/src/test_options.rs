@@ -62,13 +62,19 @@ impl TestOptions {
         self.rotate_command.as_deref().filter(|_| !self.has_fixed_key())
     }
 
+    /// Reports whether the author has chosen the class, with the flag or the environment variable.
+    pub(crate) fn names_class(&self) -> bool {
+        let is_class = |word: String| word.parse::<Class>().is_ok();
+        self.class.is_some() || env::var("CONFORMANCE_CLASS").is_ok_and(is_class)
+    }
+
     /// Returns the class of the run. `suite` has the selected cases, and the class from the
     /// environment variables.
     pub(crate) fn class_of_run(&self, suite: &Options) -> Result<Class> {
         if let Some(word) = &self.class {
             return word.parse().map_err(|error| Error::new(format!("-class={word}: {error}")));
         }
-        if env::var("CONFORMANCE_CLASS").is_ok_and(|word| word.parse::<Class>().is_ok()) {
+        if self.names_class() {
             return Ok(suite.class);
         }
 

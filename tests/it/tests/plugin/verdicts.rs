@@ -177,6 +177,11 @@ async fn etcd_is_fit_and_keeps_no_data_of_the_run() {
     let projects = Projects::new();
     fs::write(projects.path("c.hcl"), &stanza).unwrap();
     projects.plugin("test -config=c.hcl -cluster etcd").exits(1).prints(&["already contains"]);
+
+    // The default run spares storage that has data.
+    let spared =
+        ["class quick", "one node: not yet known, because the run was quick, and lacks R01"];
+    projects.plugin("test -config=c.hcl etcd").exits(0).prints(&spared);
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -75,6 +75,11 @@ impl OneServer {
         Some(Self { plan, large_bytes })
     }
 
+    /// Reports whether the case will be skipped, whatever the other cases find.
+    pub(crate) fn is_skipped(&self) -> bool {
+        self.plan.is_err()
+    }
+
     /// Runs or skips the case. `may_hide_data` says whether reads or listings have been wrong.
     pub(crate) async fn run(
         self,

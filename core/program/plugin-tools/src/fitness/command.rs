@@ -21,12 +21,14 @@ pub(crate) struct Invocation<'a> {
 /// The words of a shell command.
 struct Words(Vec<String>);
 
-/// Returns the indented lines that tell the author how to decide a use.
+/// Returns the lines that tell the author how to decide a use. Each begins with a line break.
 pub(super) fn advice(run: &Run<'_>, wanted: Use) -> String {
     let TestOptions { address_setting, start_command, .. } = run.invocation.options;
-    let mut text = format!("  To decide, run: {}", deciding_command(run, wanted));
+    let mut text = format!("\n  To decide, run: {}", deciding_command(run, wanted));
 
-    if run.facts.has_service && address_setting.is_none() && start_command.is_none() {
+    // The grants of a component show whether it has a service.
+    let is_assumed = run.facts.has_service && run.report.subject.loader != "wasm";
+    if is_assumed && address_setting.is_none() && start_command.is_none() {
         text += "\n  If the provider uses no service, replace the flags for it with -no-service.";
     }
     text

@@ -8,7 +8,8 @@ use plugin_api::Capabilities;
 use super::{Facts, Invocation, of};
 use crate::{subject::Target, test_options::TestOptions};
 
-const SERVICE: Facts = Facts { has_service: true, is_local: false, lacks_kill: false };
+const SERVICE: Facts =
+    Facts { has_service: true, is_local: false, lacks_kill: false, uses_https: false };
 const STORAGE: &str = "D01 S05 F05 D05 H13 H15 R01";
 const SEAL: &str = "K07 K20 R01";
 const ONE_NODE: &str = "Fit for one node: yes";
@@ -100,6 +101,15 @@ async fn only_a_provider_with_a_service_needs_its_faults() {
         assert_says(&report, SERVICE, &[&line]);
         assert_says(&report, Facts::default(), &[ONE_NODE]);
     }
+}
+
+#[tokio::test]
+async fn tls_does_not_excuse_a_provider_from_http_errors() {
+    let report = lacking(&report("storage", STORAGE).await, "F05", Lack::PlainHttp);
+    assert_says(&report, SERVICE, &[ONE_NODE]);
+
+    let line = "one node: not yet known, because the run lacks HTTP errors";
+    assert_says(&report, Facts { uses_https: true, ..SERVICE }, &[line]);
 }
 
 #[tokio::test]

@@ -16,7 +16,8 @@ const FLAGS: &[Flag] = &[
     Flag::text(
         "class",
         "The length of the run: quick, full or soak. A quick run cannot give the verdict \"yes\". \
-         The default is full, or quick with -volatile, and with -only unless -seed is set.",
+         The default is full. It is quick with -volatile, on storage that has data, and with -only \
+         unless -seed is set.",
     ),
     Flag::text("seed", "The seed of an earlier run, to repeat it."),
     Flag::boolean("list", "List the cases instead of running them. FILE is then optional."),
@@ -105,7 +106,7 @@ pub(super) const COMMAND: Command = Command {
             that the provider qualifies for. If the run cannot decide a use, the report gives \
             the command that can.\n\n\
             The suite writes only under conformance/, unless the storage is empty: then a full run \
-            also starts a real server on it. The suite removes its keys.\n\n\
+            also starts a real server on it. The suite removes its keys, unless it is interrupted.\n\n\
             Progress and the plugin's log appear on standard error.",
     examples: &[
         ("Test a plugin:", "strongroom plugin test -config=test.hcl ./mystore.so"),
