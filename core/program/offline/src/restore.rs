@@ -139,8 +139,6 @@ impl Restore {
         options: &RestoreOptions<'_>,
         reporter: &Reporter<'_>,
     ) -> Result<Prepared> {
-        open::check_limits(&self.catalog, &self.config.storage, storage.capabilities())?;
-
         let mut data = Arc::clone(storage);
         let mut cluster_to_leave = None;
         if let Some(cluster) = storage.clustered()

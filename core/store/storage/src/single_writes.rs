@@ -29,11 +29,14 @@ const KEYRING: &str = "core/keyring";
 /// Time limit of each read that the decision needs.
 const READ_TIME_MAX: Duration = Duration::from_secs(30);
 
-/// Storage layer that declares no batches.
-struct SingleWrites {
+/// Storage layer that declares no batches if the server must not use them, and keeps
+/// [`SINGLE_WRITES_KEY`] in agreement with that choice.
+struct BatchChoice {
     inner: Arc<dyn Storage>,
-    /// Whether the storage is shared, and was without [`SINGLE_WRITES_KEY`] at the last look.
-    lacks_marker: AtomicBool,
+    is_single: bool,
+    is_shared: bool,
+    /// Whether the marker must be compared with the choice when a keyring is next read or written.
+    is_unconfirmed: AtomicBool,
 }
 
 /// Returns the capabilities that the server uses if it initializes a storage.
@@ -53,21 +56,23 @@ pub async fn choose_batches(
 ) -> Result<Arc<dyn Storage>> {
     let declared = storage.capabilities();
     let is_too_small = used_by_new_cluster(declared) != declared;
-    let unchanged = Arc::clone(storage);
-    let single_writes = |lacks_marker: bool| -> Arc<dyn Storage> {
-        Arc::new(SingleWrites { inner: Arc::clone(storage), lacks_marker: lacks_marker.into() })
-    };
+    let is_shared = placement == Placement::Shared && declared.atomic_batch();
 
-    if placement != Placement::Shared || !declared.atomic_batch() {
-        return Ok(if is_too_small { single_writes(false) } else { unchanged });
+    let (mut is_single, mut is_unconfirmed) = (is_too_small, false);
+    if is_shared {
+        // The marker is written before the keyring, so it must be read after the keyring.
+        let reader = Limits::new(Arc::new(Retry::new(Arc::clone(storage))), 1);
+        let op = || Op::within(READ_TIME_MAX);
+        is_unconfirmed = !exists(&reader, op(), KEYRING).await?;
+        is_single =
+            exists(&reader, op(), SINGLE_WRITES_KEY).await? || (is_too_small && is_unconfirmed);
     }
 
-    // The marker is written before the keyring, so it must be read after the keyring.
-    let reader = Limits::new(Arc::new(Retry::new(Arc::clone(storage))), 1);
-    let op = || Op::within(READ_TIME_MAX);
-    let will_need_marker = is_too_small && !exists(&reader, op(), KEYRING).await?;
-    let has_marker = exists(&reader, op(), SINGLE_WRITES_KEY).await?;
-    Ok(if has_marker || will_need_marker { single_writes(!has_marker) } else { unchanged })
+    let inner = Arc::clone(storage);
+    if !is_single && !is_unconfirmed {
+        return Ok(inner);
+    }
+    Ok(Arc::new(BatchChoice { inner, is_single, is_shared, is_unconfirmed: is_unconfirmed.into() }))
 }
 
 const fn without_batches(declared: Capabilities) -> Capabilities {
@@ -82,32 +87,52 @@ async fn exists(storage: &dyn Storage, op: Op, key: &str) -> Result<bool> {
     }
 }
 
-impl SingleWrites {
-    fn is_unmarked_keyring(&self, key: &str) -> bool {
-        key == KEYRING && self.lacks_marker.load(Ordering::Acquire)
-    }
-}
-
-#[async_trait]
-impl Storage for SingleWrites {
-    fn capabilities(&self) -> Capabilities {
-        without_batches(self.inner.capabilities())
-    }
-
-    /// Hides a keyring without the marker behind an error. Another server has stored it since this
-    /// storage was opened, and uses batches.
-    async fn get(&self, op: Op, key: &str) -> Result<Option<Entry>> {
-        let found = self.inner.get(op, key).await?;
-        if found.is_none() || !self.is_unmarked_keyring(key) {
-            return Ok(found);
-        }
-
-        if !exists(self.inner.as_ref(), op, SINGLE_WRITES_KEY).await? {
+impl BatchChoice {
+    /// Fails if another server has stored a different choice since this storage was opened.
+    async fn confirm(&self, op: Op) -> Result<()> {
+        if exists(self.inner.as_ref(), op, SINGLE_WRITES_KEY).await? != self.is_single {
             let message = "a server with other batch limits or another release has initialized \
                            the storage; restart this server";
             return Err(Error::new(ErrorKind::Internal, message));
         }
-        self.lacks_marker.store(false, Ordering::Release);
+        self.is_unconfirmed.store(false, Ordering::Release);
+        Ok(())
+    }
+
+    /// Updates the marker before a write of the keyring. The keyring keeps other initializations
+    /// out, so the marker is also deleted first.
+    async fn prepare(&self, op: Op, keyring: &Write) -> Result<()> {
+        if matches!(keyring, Write::Delete(_)) {
+            self.is_unconfirmed.store(true, Ordering::Release);
+            if self.is_single {
+                self.inner.delete(op, SINGLE_WRITES_KEY).await?;
+            }
+        } else if self.is_unconfirmed.load(Ordering::Acquire) {
+            if self.is_single {
+                self.inner.put(op, SINGLE_WRITES_KEY, Bytes::from_static(b"1")).await?;
+            }
+            self.confirm(op).await?;
+        }
+        Ok(())
+    }
+}
+
+#[async_trait]
+impl Storage for BatchChoice {
+    fn capabilities(&self) -> Capabilities {
+        let declared = self.inner.capabilities();
+        if self.is_single { without_batches(declared) } else { declared }
+    }
+
+    async fn get(&self, op: Op, key: &str) -> Result<Option<Entry>> {
+        let found = self.inner.get(op, key).await?;
+        if self.is_shared && key == KEYRING {
+            if found.is_none() {
+                self.is_unconfirmed.store(true, Ordering::Release);
+            } else if self.is_unconfirmed.load(Ordering::Acquire) {
+                self.confirm(op).await?;
+            }
+        }
         Ok(found)
     }
 
@@ -116,11 +141,12 @@ impl Storage for SingleWrites {
     }
 
     async fn apply(&self, op: Op, checks: &[Check], writes: &[Write]) -> Result<Vec<Version>> {
-        if matches!(writes, [Write::Put(key, _)] if self.is_unmarked_keyring(key)) {
-            let marked = self.inner.put(op, SINGLE_WRITES_KEY, Bytes::from_static(b"1")).await;
-            // The caller's write has not begun.
-            marked.map_err(|error| Error { maybe_applied: false, ..error })?;
-            self.lacks_marker.store(false, Ordering::Release);
+        if self.is_shared
+            && let Some(keyring) = writes.iter().find(|write| write.key() == KEYRING)
+        {
+            // After an error, the caller's writes have not begun.
+            let prepared = self.prepare(op, keyring).await;
+            prepared.map_err(|error| Error { maybe_applied: false, ..error })?;
         }
         self.inner.apply(op, checks, writes).await
     }

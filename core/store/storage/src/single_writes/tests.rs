@@ -89,6 +89,30 @@ async fn all_nodes_keep_the_batches_of_a_shared_storage_whatever_their_limits() 
 }
 
 #[tokio::test]
+async fn a_node_with_batches_that_was_started_before_the_initialization_must_restart() {
+    let data = Arc::new(Inmem::new());
+    let (small, large) = (shared(&data, 4).await, shared(&data, 1000).await);
+    initialize(small.as_ref()).await;
+
+    let error = large.get(op(), KEYRING).await.unwrap_err();
+    assert!(error.message.ends_with("restart this server"), "{error}");
+    assert_eq!(large.put(op(), KEYRING, Bytes::new()).await, Err(error));
+}
+
+#[tokio::test]
+async fn the_marker_is_deleted_with_the_keyring_and_returns_with_the_next_one() {
+    let data = Arc::new(Inmem::new());
+    initialize(shared(&data, 4).await.as_ref()).await;
+
+    let storage = shared(&data, 4).await;
+    storage.delete(op(), KEYRING).await.unwrap();
+    assert!(data.list(op(), "", "", 0).await.unwrap().keys.is_empty());
+
+    initialize(storage.as_ref()).await;
+    assert!(!shared(&data, 1000).await.capabilities().atomic_batch());
+}
+
+#[tokio::test]
 async fn a_local_storage_follows_its_limits_and_a_clustered_one_keeps_its_batches() {
     let data = Arc::new(Inmem::new());
     initialize(data.as_ref()).await;
