@@ -144,9 +144,9 @@ async fn run_nodes(
         let request = nodes.init_request().await?;
 
         has_data.store(true, SeqCst);
-        // If the initialization fails, the data may be that of another server, and must not be
-        // deleted. A server removes the entries of its own failed attempt.
-        nodes.initialize(&request).await.inspect_err(|_| has_data.store(false, SeqCst))?;
+        // A node that rejects the initialization removes its own entries. Any others may be those
+        // of another server, and must not be deleted.
+        nodes.initialize(&request, || has_data.store(false, SeqCst)).await?;
         nodes.prepare().await?;
         steps(&mut nodes).await
     };

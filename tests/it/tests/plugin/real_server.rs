@@ -84,7 +84,6 @@ fn a_backend_that_locks_its_file_passes_and_no_other_stanza_is_used() {
         "storage \"c-storage\" {{}}\n\
          ha_storage \"etcd\" {{ address = \"http://{address}\" }}\n\
          seal \"transit\" {{\n address = \"http://{address}\"\n key_name = \"k\"\n token = \"t\"\n}}\n\
-         listener \"tcp\" {{\n address = \"{address}\"\n tls_disable = true\n}}\n\
          service_registration \"consul\" {{ address = \"{address}\" }}\n\
          audit \"file\" \"a\" {{ options {{ file_path = {:?} }} }}\n",
         projects.path("audit.log")
@@ -119,6 +118,35 @@ fn a_backend_that_loses_only_keys_of_a_server_fails() {
 }
 
 #[test]
+fn a_crash_during_the_initialization_leaves_the_storage_empty() {
+    let projects = Projects::new();
+    // The plugin ends its process after the first write of the keyring.
+    let stored = "      set(s, copies[i]);";
+    let crash = format!(
+        "{stored} if (batch->writes[i].key.len == 12 && \
+         !memcmp(batch->writes[i].key.ptr, \"core/keyring\", 12) && !remove(\"crash\")) _Exit(9);"
+    );
+    let file = durable_storage(&projects, "nothing/", &[(stored, &crash)]);
+    fs::write(projects.path("crash"), "").unwrap();
+
+    projects
+        .plugin(&format!("test -only=R {file}"))
+        .exits(2)
+        .prints(&["the initialization failed"]);
+    assert_used_and_emptied(&projects);
+}
+
+#[test]
+fn no_server_starts_on_the_storage_of_a_server_that_may_wait_for_its_initialization() {
+    let projects = Projects::new();
+    let listener = "listener \"tcp\" { tls_disable = true }";
+    fs::write(projects.path("server.hcl"), format!("{FILE_STORAGE}{listener}")).unwrap();
+
+    let tested = projects.plugin("test -config=server.hcl -only=R file");
+    tested.exits(0).prints(&["R01 skip", "-config has a listener"]);
+}
+
+#[test]
 fn no_server_starts_on_storage_that_has_data_or_may_hide_it() {
     let limit = "  if (limit == 0 ||";
     let empty_top_level =
@@ -147,6 +175,7 @@ fn no_server_starts_on_storage_that_has_data_or_may_hide_it() {
 }
 
 #[test]
+#[ignore = "slow: tests/run full runs it"]
 fn the_case_is_skipped_in_a_quick_run_and_after_wrong_reads() {
     let projects = Projects::new();
     let file = projects.build("seal", Lang::C).path;

@@ -140,10 +140,19 @@ impl Nodes {
         })
     }
 
-    /// Initializes the cluster, and keeps its keys.
-    pub(super) async fn initialize(&mut self, request: &InitRequest) -> Result<()> {
-        let keys = self.node(0)?.client.init(request).await;
-        let keys = keys.map_err(|error| initialization_error(error.summary()))?;
+    /// Initializes the cluster, and keeps its keys. Calls `on_rejection` if the node responds with an
+    /// error, but not after a crash or a timeout.
+    pub(super) async fn initialize(
+        &mut self,
+        request: &InitRequest,
+        on_rejection: impl FnOnce(),
+    ) -> Result<()> {
+        let keys = self.node(0)?.client.init(request).await.map_err(|error| {
+            if error.status().is_some() {
+                on_rejection();
+            }
+            initialization_error(error.summary())
+        })?;
 
         self.key = keys.keys.first().cloned();
         for node in &mut self.all {

@@ -72,6 +72,16 @@ impl Plan {
         } else {
             Self::of_seal_alone(target, subject, "file", Data::Local(PATH))?
         };
+
+        // Nodes that wait for their initialization write nothing, so their storage is empty. They
+        // would find the keyring of the test, and then reject their own initialization.
+        let is_of_server = !plan.config.listeners.is_empty() && !factory.options().cluster;
+        if plan.data == Data::Configured && is_of_server {
+            return Err(Error::new(
+                "-config has a listener, so a server may be about to use this storage; give the \
+                 test a file without one, and a storage that no server uses",
+            ));
+        }
         Ok(Self { size: 1, ..plan })
     }
 
