@@ -23,6 +23,7 @@ pub mod ha_lock;
 pub mod http;
 pub mod keycloak;
 pub mod kubernetes;
+pub mod listings;
 #[cfg(feature = "log")]
 pub mod log;
 pub mod manual;

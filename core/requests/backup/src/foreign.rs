@@ -123,7 +123,8 @@ fn warnings_of(found: plugin_api::Result<Foreign>) -> Vec<String> {
     }
 }
 
-async fn scan_all(storage: &Arc<dyn Storage>) -> plugin_api::Result<Foreign> {
+/// Lists all keys of a storage, and returns its foreign entries.
+pub(super) async fn scan_all(storage: &Arc<dyn Storage>) -> plugin_api::Result<Foreign> {
     let mut scan = KeyScan::new(Arc::clone(storage), PARALLEL);
     while scan.next().await?.is_some() {}
     Ok(scan.foreign().clone())

@@ -194,7 +194,8 @@ async fn write_differences(
     let spared = spared_folders(&foreign, Arc::clone(&archive)).await?;
 
     let mut wanted = ArchiveEntries::edited(archive, edits);
-    let mut scan = EntryScan::new(Arc::clone(storage), PARALLEL).listing_corrupt();
+    // A restore that stopped here would leave a mixture, which no server can use.
+    let mut scan = EntryScan::new(Arc::clone(storage), PARALLEL).tolerating_faults();
     let mut stored = next_stored(storage, &mut scan).await?;
     loop {
         let batch = wanted.next().await?;
@@ -252,7 +253,7 @@ async fn next_stored(
                 // This skips the parts without reading them. Their names are IDs, which sort before
                 // `~`.
                 let after = key.max(format!("{PARTS}~"));
-                *scan = EntryScan::after(Arc::clone(storage), PARALLEL, &after).listing_corrupt();
+                *scan = EntryScan::after(Arc::clone(storage), PARALLEL, &after).tolerating_faults();
             }
             Some((key, _)) if is_skipped(&key) => {}
             entry => return Ok(entry),

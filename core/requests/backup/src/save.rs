@@ -55,7 +55,8 @@ impl Archives {
     ) -> Result<Writer> {
         let view =
             active.barrier.point_in_time().await.map_err(|error| self.scan_start_error(error))?;
-        let mut scan = EntryScan::new(Arc::clone(&self.storage), PARALLEL);
+        let mut scan =
+            EntryScan::new(Arc::clone(&self.storage), PARALLEL).of_backend(&self.backend);
         loop {
             let read = scan.next().await.map_err(storage_error)?;
             let is_end = read.is_empty();

@@ -232,7 +232,7 @@ pub async fn remove_parts(storage: &Arc<dyn Storage>, active: &Active) -> Result
         return Ok(());
     }
 
-    let mut keys = KeyScan::after(Arc::clone(storage), 1, PARTS);
+    let mut keys = KeyScan::after(Arc::clone(storage), 1, PARTS).tolerating_omissions();
     while let Some(key) = keys.next().await.map_err(storage_error)? {
         if !key.starts_with(PARTS) {
             break;

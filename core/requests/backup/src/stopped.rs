@@ -50,17 +50,20 @@ impl StoppedStorage {
         archive::check_for(storage, archive, force).await.map(drop)
     }
 
-    /// Writes a snapshot to an empty file. No seal encrypts its checksums.
-    pub async fn save(&self, file: File) -> Result<File> {
+    /// Writes a snapshot to an empty file. No seal encrypts its checksums. `backend` names the storage
+    /// backend in errors.
+    pub async fn save(&self, file: File, backend: &str) -> Result<File> {
         // An interrupted restore has left a mixture, which no key opens.
         replace::finish(&self.storage, None, None, Writing::Direct).await.map_err(storage_error)?;
 
-        save_scan(EntryScan::new(Arc::clone(&self.storage), PARALLEL), file).await
+        let scan = EntryScan::new(Arc::clone(&self.storage), PARALLEL);
+        save_scan(scan.of_backend(backend), file).await
     }
 
     /// Writes the entries that the storage can still read to an empty file.
     pub async fn save_readable(&self, file: File) -> Result<File> {
-        save_scan(EntryScan::new(Arc::clone(&self.storage), PARALLEL).listing_corrupt(), file).await
+        save_scan(EntryScan::new(Arc::clone(&self.storage), PARALLEL).tolerating_faults(), file)
+            .await
     }
 
     /// Replaces all data by that of a checked archive. After a crash, the data is unchanged or the

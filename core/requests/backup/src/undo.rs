@@ -19,7 +19,7 @@ use self::{
     folders::{SafetyFile, SafetyFolders},
     retention::Snapshot,
 };
-use super::{Archives, PARALLEL, blocking, folder, stopped::save_scan};
+use super::{Archives, PARALLEL, blocking, folder, foreign::scan_all, stopped::save_scan};
 use crate::schedule::SnapshotSchedule;
 
 const DEFAULT_POLICY: &str = "sys/policy/default";
@@ -145,7 +145,8 @@ impl Archives {
         active: &Active,
         purpose: Purpose,
     ) -> Result<Option<SafetySnapshot>> {
-        if !has_user_data(active).await {
+        // Incomplete listings may hide the user data.
+        if !has_user_data(active).await && scan_all(&self.storage).await.is_ok() {
             return Ok(None);
         }
 
@@ -182,7 +183,7 @@ impl Archives {
                 Content::Verified => self.create_snapshot(active, file).await,
                 Content::Readable => {
                     let scan = EntryScan::new(Arc::clone(&self.storage), PARALLEL);
-                    save_scan(scan.listing_corrupt(), file).await
+                    save_scan(scan.tolerating_faults(), file).await
                 }
             }
         };

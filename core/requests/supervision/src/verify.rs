@@ -67,17 +67,19 @@ impl Location {
 /// `limits`, it checks only the entries that a DR secondary gets, and also reports those that are too large.
 ///
 /// The report may end early: after `time`, or after many damaged entries. The caller then continues
-/// with its `next`. Fails only if the storage as a whole fails.
+/// with its `next`. Fails only if the storage as a whole fails, or if its listings omit entries. That
+/// error names the storage `backend`.
 pub async fn verify(
     barrier: &Barrier,
     storage: &Arc<dyn Storage>,
+    backend: &str,
     after: &str,
     time: Duration,
     limits: Option<EntryLimits>,
 ) -> Result<VerifyReport> {
     let start = Instant::now();
     let mut report = VerifyReport::default();
-    let mut scan = KeyScan::after(Arc::clone(storage), PARALLEL, after);
+    let mut scan = KeyScan::after(Arc::clone(storage), PARALLEL, after).of_backend(backend);
 
     loop {
         let mut keys = Vec::new();
@@ -150,7 +152,9 @@ pub async fn verify_batch(
         cache.purge();
     }
 
-    let mut report = verify(barrier, &facts.storage, after, REQUEST_TIME_MAX, limits).await?;
+    let backend = &facts.settings.storage_kind;
+    let mut report =
+        verify(barrier, &facts.storage, backend, after, REQUEST_TIME_MAX, limits).await?;
     if is_first && limits.is_none() {
         for SealFailure { seal, key, cause, .. } in seals.prove_seals(barrier).await? {
             let problem = format!("the seal \"{seal}\" cannot unseal: {cause}; {RESCUE}");

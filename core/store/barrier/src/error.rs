@@ -122,6 +122,11 @@ impl Error {
         }
     }
 
+    /// Reports whether a scan has failed because the listings of the storage omit entries.
+    pub fn is_omission(&self) -> bool {
+        matches!(self, Self::Storage(cause) if storage::is_omission(cause))
+    }
+
     pub(crate) fn corrupt(key: &str, reason: Corruption) -> Self {
         Self::Corrupt { key: key.to_owned(), reason }
     }

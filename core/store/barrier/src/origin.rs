@@ -68,16 +68,19 @@ impl Store {
     /// [`Error::UnfinishedMigration`] or [`Error::UnfinishedImport`] if it contains an incomplete
     /// copy. Fails with [`Error::Migrated`] if the data has moved. Writes nothing.
     pub async fn check_origin(&self) -> Result<()> {
-        let mut origin = Origin::default();
-        for name in self.names(CORE).await? {
-            let key = format!("{CORE}{name}");
-            if key == MIGRATION_MARKER {
-                let marker = self.get(&key).await?.map(|entry| entry.value).unwrap_or_default();
-                return Err(error_of_marker(&marker));
-            }
-            origin.add(&key);
+        let keys: Vec<_> = self.names(CORE).await?.iter().map(|it| format!("{CORE}{it}")).collect();
+
+        // The seal records follow the marker, so a listing that ends before it may be cut short.
+        let may_have_marker = keys.iter().any(|key| key == MIGRATION_MARKER)
+            || keys.last().is_some_and(|last| last.as_str() < MIGRATION_MARKER);
+        if may_have_marker && let Some(marker) = self.get(MIGRATION_MARKER).await? {
+            return Err(error_of_marker(&marker.value));
         }
 
+        let mut origin = Origin::default();
+        for key in &keys {
+            origin.add(key);
+        }
         origin.foreign_key().map_or(Ok(()), |key| Err(Error::Foreign(key)))
     }
 }

@@ -4,6 +4,8 @@
 //! A storage lists one folder and reads one value with each call. So a scan sends many calls at
 //! the same time. Its memory depends on their number and on the depth of the folders, and not on
 //! the number of entries. A scan is not a consistent view: it may or may not see concurrent writes.
+//!
+//! A scan fails if it can prove that a listing [omits entries](omissions).
 
 use std::{collections::VecDeque, sync::Arc, time::Duration};
 
@@ -12,11 +14,14 @@ use bytes::Bytes;
 use plugin_api::{EntryStream, Error, ErrorKind, Op, Result, Storage, key::check_key};
 use tokio::task::JoinHandle;
 
+use self::omissions::LARGE_FOLDER_KEYS;
 use crate::{
     list_patiently,
     ownership::{Foreign, folders_of, has_own_prefix, is_lock_entry},
 };
 
+mod expected;
+pub(crate) mod omissions;
 pub(crate) mod probe;
 #[cfg(test)]
 mod tests;
@@ -35,13 +40,32 @@ const BATCH_BYTES: usize = 1 << 20;
 
 /// A scan over all keys of a cluster. After an error, the scan is incomplete and must be dropped.
 pub struct KeyScan {
-    storage: Arc<dyn Storage>,
+    reader: Reader,
     parallel: usize,
     /// The keys and folders that the scan has not handled yet, in the order of the keys.
     waiting: VecDeque<Waiting>,
+    /// The last keys that the scan has returned, which tell whether a folder was large.
+    recent: VecDeque<String>,
+    foreign: Foreign,
+}
+
+/// The storage of a scan, with the settings that its tasks need.
+#[derive(Clone)]
+struct Reader {
+    storage: Arc<dyn Storage>,
+    /// Name of the storage backend for errors; empty if it is unknown.
+    backend: Arc<str>,
     /// The key after which the scan has started. Empty for a scan from the beginning.
     start: Arc<str>,
-    foreign: Foreign,
+    /// Whether a listing that omits entries fails the scan.
+    is_strict: bool,
+}
+
+/// The arguments of one call of [`Storage::list`].
+struct Listing {
+    folder: String,
+    after: String,
+    limit: usize,
 }
 
 /// An item that a listing has returned and that the scan has not handled yet.
@@ -51,6 +75,16 @@ enum Waiting {
     Folder {
         prefix: String,
         after: String,
+    },
+    /// An [expected] name that a listing lacks. It usually does not exist.
+    Unlisted {
+        listing: Arc<Listing>,
+        name: String,
+    },
+    /// The position after the `last` name of a folder, according to a listing.
+    End {
+        listing: Arc<Listing>,
+        last: String,
     },
     /// The folder of another cluster.
     Cluster(String),
@@ -71,6 +105,21 @@ pub struct EntryScan {
 
 type ReadTask = JoinHandle<Result<Option<(String, Bytes)>>>;
 
+// === impl Waiting ===
+
+impl Waiting {
+    /// Reports whether the item belongs to a folder or to one of its subfolders.
+    fn is_in(&self, folder: &str) -> bool {
+        match self {
+            Self::Key(path) | Self::Cluster(path) | Self::Stray(path) => path.starts_with(folder),
+            Self::Folder { prefix, .. } => prefix.starts_with(folder),
+            Self::Unlisted { listing, .. } | Self::End { listing, .. } => {
+                listing.folder.starts_with(folder)
+            }
+        }
+    }
+}
+
 // === impl Foreign ===
 
 impl Foreign {
@@ -80,6 +129,9 @@ impl Foreign {
         while let Some(first) = scan.waiting.front() {
             match first {
                 Waiting::Folder { prefix, .. } if has_own_prefix(prefix) => {
+                    scan.waiting.pop_front();
+                }
+                Waiting::Unlisted { .. } | Waiting::End { .. } => {
                     scan.waiting.pop_front();
                 }
                 _ => drop(scan.advance().await?),
@@ -112,18 +164,37 @@ impl KeyScan {
         waiting.push_front(Waiting::Folder { prefix, after: rest.to_owned() });
 
         Self {
-            storage,
+            reader: Reader { storage, backend: "".into(), start: key.into(), is_strict: true },
             parallel: parallel.max(1),
             waiting,
-            start: key.into(),
+            recent: VecDeque::new(),
             foreign: Foreign::default(),
         }
+    }
+
+    /// Sets the name of the storage backend, for the error about an incomplete listing.
+    #[must_use]
+    pub fn of_backend(mut self, name: &str) -> Self {
+        self.reader.backend = name.into();
+        self
+    }
+
+    /// Makes the scan return the omitted keys that it finds, instead of failing. This is for work that
+    /// cannot stop halfway. Other keys may still be missing.
+    #[must_use]
+    pub fn tolerating_omissions(mut self) -> Self {
+        self.reader.is_strict = false;
+        self
     }
 
     /// Returns the next key, or `None` after the last one.
     pub async fn next(&mut self) -> Result<Option<String>> {
         while !self.waiting.is_empty() {
             if let Some(key) = self.advance().await? {
+                if self.recent.len() == LARGE_FOLDER_KEYS {
+                    self.recent.pop_front();
+                }
+                self.recent.push_back(key.clone());
                 return Ok(Some(key));
             }
         }
@@ -137,9 +208,10 @@ impl KeyScan {
 
     /// Handles the first waiting item, and returns it if it is a key of the cluster.
     async fn advance(&mut self) -> Result<Option<String>> {
-        let storage = self.storage.as_ref();
-        // A folder stays in the queue, because `list_folders` takes it from there.
-        match self.waiting.pop_front_if(|first| !matches!(first, Waiting::Folder { .. })) {
+        let storage = self.reader.storage.as_ref();
+        // These items stay in the queue, because `list_folders` takes them from there.
+        let stays = |it: &Waiting| matches!(it, Waiting::Folder { .. } | Waiting::Unlisted { .. });
+        match self.waiting.pop_front_if(|first| !stays(first)) {
             Some(Waiting::Key(key)) if is_lock_entry(&key) => {}
             // Such a key always belongs to this cluster. It is only examined for the warning about
             // another cluster inside this cluster's folders.
@@ -161,12 +233,40 @@ impl KeyScan {
             Some(Waiting::Cluster(folder)) => {
                 self.foreign.clusters.insert(folder);
             }
-            Some(Waiting::Folder { .. }) | None => self.list_folders().await?,
+            Some(Waiting::End { listing, last }) => {
+                Box::pin(self.end_folder(&listing, &last)).await?;
+            }
+            Some(Waiting::Folder { .. } | Waiting::Unlisted { .. }) | None => {
+                self.list_folders().await?;
+            }
         }
         Ok(None)
     }
 
-    /// Replaces the first waiting folders by one page of their content.
+    /// Checks that a folder really ends after the name `last`, and continues with any further names.
+    async fn end_folder(&mut self, listing: &Listing, last: &str) -> Result<()> {
+        let folder = listing.folder.as_str();
+        self.reader.check_from_beginning(folder, last).await?;
+
+        let is_large = self.recent.len() == LARGE_FOLDER_KEYS
+            && self.recent.front().is_some_and(|key| key.starts_with(folder));
+        if !is_large {
+            return Ok(());
+        }
+
+        let rest = self.reader.find_rest(listing, last).await?;
+        // The rest replaces the items for the expected names after `last`.
+        while !rest.is_empty() && self.waiting.front().is_some_and(|item| item.is_in(folder)) {
+            self.waiting.pop_front();
+        }
+        for item in rest.into_iter().rev() {
+            self.waiting.push_front(item);
+        }
+        Ok(())
+    }
+
+    /// Replaces the first waiting folders by one page of their content, and looks for the unlisted
+    /// names among them.
     async fn list_folders(&mut self) -> Result<()> {
         // Takes items from the front, and starts a listing for each folder. In `passed`, `None`
         // marks the position of a listing.
@@ -177,14 +277,12 @@ impl KeyScan {
                 None => break,
                 Some(Waiting::Folder { prefix, after }) => {
                     let limit = if passed.is_empty() { PAGE_NAMES } else { EARLY_PAGE_NAMES };
-                    let listing = list_unless_foreign(
-                        self.storage.clone(),
-                        self.start.clone(),
-                        prefix,
-                        after,
-                        limit,
-                    );
-                    listings.push(tokio::spawn(listing));
+                    let listing = Listing { folder: prefix, after, limit };
+                    listings.push(tokio::spawn(list_unless_foreign(self.reader.clone(), listing)));
+                    passed.push(None);
+                }
+                Some(Waiting::Unlisted { listing, name }) => {
+                    listings.push(tokio::spawn(self.reader.clone().find_unlisted(listing, name)));
                     passed.push(None);
                 }
                 item => passed.push(item),
@@ -205,30 +303,25 @@ impl KeyScan {
     }
 }
 
-/// Works like [`list`], but returns a single item for a folder that is unreadable or belongs to
-/// another cluster. `start` is the key after which the scan has started.
-async fn list_unless_foreign(
-    storage: Arc<dyn Storage>,
-    start: Arc<str>,
-    prefix: String,
-    after: String,
-    limit: usize,
-) -> Result<Vec<Waiting>> {
-    let mut listed = list(storage.as_ref(), &prefix, &after, limit).await;
-    if prefix.is_empty() || has_own_prefix(&prefix) {
-        return listed;
+/// Returns the items for one page of a folder, or a single item for a folder that is unreadable or
+/// belongs to another cluster.
+async fn list_unless_foreign(reader: Reader, listing: Listing) -> Result<Vec<Waiting>> {
+    let (storage, prefix) = (reader.storage.as_ref(), listing.folder.as_str());
+    let mut listed = reader.page(&listing).await;
+    if prefix.is_empty() || has_own_prefix(prefix) {
+        return reader.items_of(listing, listed?).await;
     }
 
     if listed.as_ref().is_err_and(|error| error.kind == ErrorKind::PermissionDenied) {
         // A folder such as `lost+found` belongs to another user, and counts as foreign. But the
         // denial may also be general or temporary. So the root must be readable, and a second
         // attempt must fail.
-        list(storage.as_ref(), "", "", 1).await?;
-        listed = list(storage.as_ref(), &prefix, &after, limit).await;
+        list_patiently(storage, "", "", 1).await?;
+        listed = reader.page(&listing).await;
     }
-    let children = match listed {
-        Err(error) if error.kind == ErrorKind::PermissionDenied && after.is_empty() => {
-            return Ok(vec![Waiting::Stray(prefix)]);
+    let page = match listed {
+        Err(error) if error.kind == ErrorKind::PermissionDenied && listing.after.is_empty() => {
+            return Ok(vec![Waiting::Stray(listing.folder)]);
         }
         listed => listed?,
     };
@@ -236,28 +329,13 @@ async fn list_unless_foreign(
     // The test for another cluster follows the listing, so it also notices a cluster that has just
     // been initialized. The scan has already tested the outer folders, unless it has started inside
     // them.
-    for folder in folders_of(&prefix).filter(|it| *it == prefix || start.starts_with(&prefix)) {
-        if probe::is_cluster(storage.as_ref(), folder).await? {
+    for folder in folders_of(prefix).filter(|it| *it == prefix || reader.start.starts_with(prefix))
+    {
+        if probe::is_cluster(storage, folder).await? {
             return Ok(vec![Waiting::Cluster(folder.to_owned())]);
         }
     }
-    Ok(children)
-}
-
-/// Returns one page of a folder, followed by the rest of the folder.
-async fn list(
-    storage: &dyn Storage,
-    prefix: &str,
-    after: &str,
-    limit: usize,
-) -> Result<Vec<Waiting>> {
-    let page = list_patiently(storage, prefix, after, limit).await?;
-
-    let mut children: Vec<_> = page.keys.iter().map(|name| classify(prefix, name)).collect();
-    if let Some(last) = page.keys.last().filter(|_| page.more) {
-        children.push(Waiting::Folder { prefix: prefix.to_owned(), after: last.clone() });
-    }
-    Ok(children)
+    reader.items_of(listing, page).await
 }
 
 /// Classifies a name that the listing of `prefix` has returned.
@@ -311,10 +389,17 @@ impl EntryScan {
         }
     }
 
-    /// Makes the scan return a corrupt entry with an empty value, instead of failing.
+    /// Sets the name of the storage backend, for the error about an incomplete listing.
     #[must_use]
-    pub fn listing_corrupt(self) -> Self {
-        Self { corrupt_value: Some(Bytes::new()), ..self }
+    pub fn of_backend(self, name: &str) -> Self {
+        Self { keys: self.keys.of_backend(name), ..self }
+    }
+
+    /// Makes the scan return a corrupt entry with an empty value, and [tolerate
+    /// omissions](KeyScan::tolerating_omissions), instead of failing.
+    #[must_use]
+    pub fn tolerating_faults(self) -> Self {
+        Self { keys: self.keys.tolerating_omissions(), corrupt_value: Some(Bytes::new()), ..self }
     }
 
     /// Returns the foreign entries that the scan has passed.
@@ -327,7 +412,7 @@ impl EntryScan {
         loop {
             while self.reads.len() < self.keys.parallel {
                 let Some(key) = self.keys.next().await? else { break };
-                let storage = self.keys.storage.clone();
+                let storage = self.keys.reader.storage.clone();
                 let corrupt_value = self.corrupt_value.clone();
                 self.reads.push_back(tokio::spawn(read_entry(storage, key, corrupt_value)));
             }

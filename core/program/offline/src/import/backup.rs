@@ -153,7 +153,7 @@ async fn unseal_and_verify(
 async fn decrypt_all(barrier: &Barrier, storage: &Arc<dyn Storage>) -> Result<VerifyReport> {
     let mut report = VerifyReport::default();
     loop {
-        let part = node::verify(barrier, storage, &report.next, Duration::MAX, None).await;
+        let part = node::verify(barrier, storage, "", &report.next, Duration::MAX, None).await;
         report.append(part.map_err(|error| Error::new(error.with_cause()))?);
         if report.next.is_empty() {
             return Ok(report);

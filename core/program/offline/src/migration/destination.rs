@@ -43,6 +43,8 @@ pub(super) struct Marker {
 /// A storage that a migration writes to.
 pub(super) struct Destination {
     storage: Arc<dyn Storage>,
+    /// Name of the storage backend, for errors.
+    backend: String,
     parallel: usize,
     pub(super) marker: Marker,
     /// Precondition that the stored marker is the one that this run has last read or written.
@@ -52,7 +54,12 @@ pub(super) struct Destination {
 impl Destination {
     pub(super) fn new(storage: Arc<dyn Storage>, parallel: usize) -> Self {
         let fence = Check::Absent(MIGRATION_MARKER.to_owned());
-        Self { storage, parallel, marker: Marker::default(), fence }
+        Self { storage, backend: String::new(), parallel, marker: Marker::default(), fence }
+    }
+
+    /// Sets the name of the storage backend, for the error about an incomplete listing.
+    pub(super) fn of_backend(self, name: &str) -> Self {
+        Self { backend: name.to_owned(), ..self }
     }
 
     pub(super) fn storage(&self) -> &Arc<dyn Storage> {
@@ -83,19 +90,6 @@ impl Destination {
         self.save_marker().await
     }
 
-    /// Fails unless the keyring has arrived. The copy and the comparison both list the source, so
-    /// they would both miss an entry that its listings omit.
-    pub(super) async fn check_keyring(&self, source: &Source) -> Result {
-        let keyring = self.storage.get(op(), KEYRING).await.map_err(|error| failed(READ, error))?;
-        if keyring.is_some() && keyring.map(|entry| entry.value) == source.get(KEYRING).await? {
-            return Ok(());
-        }
-        Err(Error::new(
-            "the copy lacks the keyring, so the source does not list all its entries; check its \
-             provider with \"strongroom plugin test\"",
-        ))
-    }
-
     /// Fails if the storage has entries of its own. The error tells whether they have the source's
     /// keyring.
     async fn check_empty(&self, source: &Source) -> Result {
@@ -121,7 +115,8 @@ impl Destination {
 
     /// Returns the first key of the storage, apart from those of other clusters and programs.
     pub(super) async fn first_key(&self) -> Result<Option<String>> {
-        KeyScan::new(self.storage.clone(), 1).next().await.map_err(|error| failed(READ, error))
+        let mut keys = KeyScan::new(self.storage.clone(), 1).of_backend(&self.backend);
+        keys.next().await.map_err(|error| failed(READ, error))
     }
 
     /// Reads the marker of an incomplete copy, and reports whether there is one. A damaged marker
@@ -194,7 +189,7 @@ impl Destination {
 
     /// Returns all entries except the marker.
     pub(super) fn chunks(&self) -> Chunks {
-        let scan = EntryScan::new(self.storage.clone(), self.parallel);
+        let scan = EntryScan::new(self.storage.clone(), self.parallel).of_backend(&self.backend);
         Chunks::new(scan, |key| key == MIGRATION_MARKER, READ)
     }
 
@@ -214,7 +209,7 @@ impl Destination {
 
     /// Deletes all entries except the marker.
     pub(super) async fn delete_entries(&self, reporter: &Reporter<'_>) -> Result {
-        let mut keys = KeyScan::new(self.storage.clone(), self.parallel);
+        let mut keys = KeyScan::new(self.storage.clone(), self.parallel).tolerating_omissions();
         let mut deletions = Vec::new();
         let mut count = 0;
 

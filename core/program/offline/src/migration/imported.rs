@@ -37,7 +37,8 @@ pub(crate) async fn copy(
 
     let copied = async {
         open::create_cluster(storage.as_ref()).await?;
-        let mut destination = Destination::new(storage.clone(), PARALLEL);
+        let mut destination =
+            Destination::new(storage.clone(), PARALLEL).of_backend(&config.storage.label);
         let has_copy = has_incomplete_import(&mut destination).await?;
 
         // The marker is saved first. It stops an earlier run, and keeps servers off the storage.

@@ -48,6 +48,8 @@ pub(super) type Chunk = Vec<(String, Bytes)>;
 /// A storage that a migration reads.
 pub(crate) struct Source {
     storage: Arc<dyn Storage>,
+    /// Name of the storage backend, for errors.
+    backend: String,
     parallel: usize,
     /// The [`fingerprint`] at the start of this run. It identifies the data, as long as only servers
     /// write it.
@@ -58,6 +60,7 @@ pub(crate) struct Source {
 
 /// What [`Source::new`] has found, while the storage is being opened again for writing.
 pub(super) struct CheckedSource {
+    backend: String,
     parallel: usize,
     fingerprint: String,
     was_closed: bool,
@@ -93,15 +96,21 @@ impl Source {
         parallel: usize,
     ) -> Result<Self> {
         let fingerprint = fingerprint(storage.as_ref()).await?;
-        let mut source = Self { storage, parallel, fingerprint, was_closed: false };
+        let mut source =
+            Self { storage, backend: String::new(), parallel, fingerprint, was_closed: false };
         source.check_data().await?;
         Ok(source)
     }
 
+    /// Sets the name of the storage backend, for the error about an incomplete listing.
+    pub(super) fn of_backend(self, name: &str) -> Self {
+        Self { backend: name.to_owned(), ..self }
+    }
+
     /// Drops the storage, so that it can be opened again.
     pub(super) fn detach(self) -> CheckedSource {
-        let Self { parallel, fingerprint, was_closed, .. } = self;
-        CheckedSource { parallel, fingerprint, was_closed }
+        let Self { backend, parallel, fingerprint, was_closed, .. } = self;
+        CheckedSource { backend, parallel, fingerprint, was_closed }
     }
 
     pub(super) fn storage(&self) -> &Arc<dyn Storage> {
@@ -174,7 +183,7 @@ impl Source {
     /// Returns the entries to copy whose keys come after `after`.
     pub(super) fn chunks(&self, after: &str) -> Chunks {
         let scan = EntryScan::after(self.storage.clone(), self.parallel, after);
-        Chunks::new(scan, is_left_out, "read the source")
+        Chunks::new(scan.of_backend(&self.backend), is_left_out, "read the source")
     }
 }
 
@@ -183,8 +192,8 @@ impl Source {
 impl CheckedSource {
     /// Returns the source with its storage, which was opened again.
     pub(super) fn attach(self, storage: Arc<dyn Storage>) -> Source {
-        let Self { parallel, fingerprint, was_closed } = self;
-        Source { storage, parallel, fingerprint, was_closed }
+        let Self { backend, parallel, fingerprint, was_closed } = self;
+        Source { storage, backend, parallel, fingerprint, was_closed }
     }
 }
 

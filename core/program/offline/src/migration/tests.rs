@@ -10,6 +10,7 @@ use barrier::MIGRATION_MARKER;
 use bytes::Bytes;
 use plugin_api::{Capabilities, Check, Entry, ErrorKind, Page, Storage, Version, Write};
 use storage::{EntryScan, Inmem};
+use testkit::listings::{Omission, Omitting};
 use tokio::sync::oneshot;
 
 use super::*;
@@ -245,38 +246,69 @@ async fn neither_a_copy_nor_its_reset_changes_a_cluster_in_the_destination() {
     assert_eq!(destination.get(op(), "x/core/keyring").await.unwrap().unwrap().value, "theirs");
 }
 
-/// A storage that lists nothing.
-struct Unlisted(Arc<dyn Storage>);
-
-#[async_trait]
-impl Storage for Unlisted {
-    fn capabilities(&self) -> Capabilities {
-        self.0.capabilities()
+/// Returns a storage with a keyring, 600 secrets and the default policy.
+async fn cluster() -> Arc<Omitting> {
+    let storage = Omitting::new(Arc::new(Inmem::new()));
+    let secrets = (0..600).map(|number| format!("logical/m/{}/{number}", number % 10));
+    for key in secrets.chain([KEYRING, "sys/policy/default"].map(String::from)) {
+        storage.put(op(), &key, ENCRYPTED.into()).await.unwrap();
     }
+    storage
+}
 
-    async fn get(&self, op: Op, key: &str) -> plugin_api::Result<Option<Entry>> {
-        self.0.get(op, key).await
-    }
+#[tokio::test]
+async fn a_source_whose_listings_omit_entries_is_not_migrated() {
+    let policies = Omission::Path("sys/policy/".to_owned());
+    for omission in [Omission::All, Omission::AfterRows(500), policies] {
+        let (source, to) = (cluster().await, Arc::new(Inmem::new()));
+        let from: Arc<dyn Storage> = source.clone();
+        let before = entries(from.clone()).await;
 
-    async fn list(&self, _: Op, _: &str, _: &str, _: usize) -> plugin_api::Result<Page> {
-        Ok(Page::default())
-    }
+        source.set(omission);
+        let error = migrate(&from, to.clone(), None).await.unwrap_err();
+        assert!(
+            error.starts_with("cannot read the source: the storage backend returns"),
+            "{error}"
+        );
+        assert!(is_marked(to.as_ref()).await);
 
-    async fn apply(
-        &self,
-        op: Op,
-        checks: &[Check],
-        writes: &[Write],
-    ) -> plugin_api::Result<Vec<Version>> {
-        self.0.apply(op, checks, writes).await
+        source.set(Omission::None);
+        assert_eq!(entries(from.clone()).await, before);
+        assert_eq!(migrate(&from, to, None).await, Ok(602));
     }
 }
 
 #[tokio::test]
-async fn a_copy_without_the_keyring_is_no_success() {
-    let from: Arc<dyn Storage> = Arc::new(Unlisted(filled(3).await));
-    let to = Arc::new(Inmem::new());
+async fn a_destination_whose_listings_omit_entries_stays_closed_and_can_be_reset() {
+    let from: Arc<dyn Storage> = cluster().await;
+    let to = Omitting::new(Arc::new(Inmem::new()));
+    to.set(Omission::AfterRows(500));
+
     let error = migrate(&from, to.clone(), None).await.unwrap_err();
-    assert!(error.contains("the copy lacks the keyring"), "{error}");
+    assert!(error.starts_with("cannot read the destination: the storage backend"), "{error}");
     assert!(is_marked(to.as_ref()).await);
+
+    Destination::new(to.clone(), 4).reset(&Reporter::new(&|_| ())).await.unwrap();
+    to.set(Omission::None);
+    assert_eq!(entries(to).await, []);
+}
+
+#[tokio::test]
+async fn a_destination_that_hides_its_data_is_not_overwritten() {
+    let to = cluster().await;
+    let before = entries(to.clone()).await;
+
+    to.set(Omission::All);
+    let error = migrate(&filled(3).await, to.clone(), None).await.unwrap_err();
+    assert!(error.contains("returns incomplete listings"), "{error}");
+    to.set(Omission::None);
+    assert_eq!(entries(to).await, before);
+}
+
+#[tokio::test]
+async fn a_closed_source_stays_closed_if_its_listing_ends_before_the_marker() {
+    let source = cluster().await;
+    source.put(op(), MIGRATION_MARKER, barrier::MIGRATED.into()).await.unwrap();
+    source.set(Omission::AfterRows(1));
+    assert_eq!(barrier::Store::new(source).check_origin().await, Err(barrier::Error::Migrated));
 }

@@ -35,7 +35,6 @@ pub(super) async fn run(
     copy(source, destination, start, reporter).await?;
     let entries = verify(source, destination, reporter).await?;
     source.check_unchanged().await?;
-    destination.check_keyring(source).await?;
     Ok(entries)
 }
 

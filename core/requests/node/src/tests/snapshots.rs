@@ -1,6 +1,7 @@
 //! Tests of snapshots of a clustered storage.
 
 mod any_storage;
+mod omissions;
 mod recover;
 
 use std::{fs::File, io::Write, sync::Arc};

@@ -2,12 +2,15 @@
 
 use std::{sync::atomic::Ordering::SeqCst, time::Duration};
 
-use barrier::{Barrier, Ending, Error, Result, StreamOptions};
+use barrier::{Barrier, Class, Ending, Error, Result, StreamOptions};
 use plugin_api::{ErrorKind, Storage};
-use testkit::flaky::{KINDS, Kind, Power};
+use testkit::{
+    flaky::{FlakyStorage, KINDS, Kind, Power},
+    listings::{Omission, Omitting},
+};
 
 use super::{Follower, Node, Probe, initialized, primary};
-use crate::support::root;
+use crate::support::{claim, now, root};
 
 /// Starts an activation, commits twice, and trims the log in between.
 async fn work(barrier: Barrier, acknowledged: &mut u64) -> Result<()> {
@@ -198,4 +201,18 @@ async fn a_commit_that_has_waited_for_30_seconds_is_not_sent() {
 
     node.put("next", "1").await;
     assert_eq!(Vec::from_iter(node.data().await.into_keys()), ["first", "next"]);
+}
+
+#[tokio::test]
+async fn the_full_copy_for_a_secondary_fails_if_a_listing_omits_entries() {
+    let storage = Omitting::new(FlakyStorage::new(Kind::Checked));
+    let barrier = Barrier::initialize(storage.clone(), &root(), now()).await.unwrap();
+    let options = StreamOptions { has_standbys: false, replication: Some(primary()) };
+    let claim = barrier.start_stream(claim(&barrier).await, options).await.unwrap();
+    let node = Node { claim, barrier };
+    node.write(&[("logical/m/a", "1"), ("sys/policy/default", "2")]).await.unwrap();
+
+    storage.set(Omission::Path("sys/".to_owned()));
+    let mut scan = node.log().scan(Class::Shared, "").await.unwrap();
+    assert!(scan.next().await.is_err_and(|error| error.is_omission()));
 }
