@@ -15,8 +15,10 @@ use crate::{
     recorder::Recorder,
 };
 
-/// Maximum time of a conformance case.
-const CASE_TIME: Duration = Duration::from_secs(600);
+/// Maximum time of a conformance case in the class `quick`.
+const QUICK_TIME: Duration = Duration::from_secs(600);
+/// Maximum time of a conformance case in the class `full`.
+const FULL_TIME: Duration = Duration::from_secs(3600);
 /// Maximum time of a conformance case in the class `soak`.
 const SOAK_TIME: Duration = Duration::from_secs(6 * 3600);
 
@@ -33,7 +35,11 @@ pub(crate) struct Runner<'a> {
 impl<'a> Runner<'a> {
     pub(crate) fn new(contract: &'static str, options: &'a Options, canaries: Canaries) -> Self {
         let report = Report::new(contract, options);
-        let time_limit = if options.class == Class::Soak { SOAK_TIME } else { CASE_TIME };
+        let time_limit = match options.class {
+            Class::Quick => QUICK_TIME,
+            Class::Full => FULL_TIME,
+            Class::Soak => SOAK_TIME,
+        };
         Self { options, report, recorder: Arc::new(Recorder::new(canaries)), time_limit }
     }
 

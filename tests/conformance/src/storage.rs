@@ -13,13 +13,15 @@ use plugin_api::{Capabilities, Check, Entry, Op, Result, Storage, Version, Write
 pub use crate::storage::factory::Factory;
 use crate::{
     Class, Options, Random, Report,
-    case::{Stop, Verdict, ensure, equal, fail, not_required, skip},
+    case::{Stop, Verdict, equal, fail, not_required, skip},
     recorder::Recorder,
     runner::Runner,
+    storage::{bulk::clean, sizes::Values},
 };
 
 mod basic;
 mod batch;
+mod bulk;
 mod checks;
 mod consistency;
 mod durability;
@@ -32,13 +34,19 @@ mod linearizability;
 mod list;
 mod model;
 mod observer;
+mod retention;
 mod service;
+mod sizes;
 mod swap;
 mod undeclared;
 mod versions;
 
 /// Timeout of one call to the storage under test.
 const CALL_TIMEOUT: Duration = Duration::from_secs(30);
+/// Time for which a deciding run waits for a write that a storage sends again.
+const LATE_WRITE_TIME: Duration = Duration::from_secs(15);
+/// Reason to skip a case that mostly waits.
+const NEEDS_FULL_RUN: &str = "the case takes too long for a quick run; add -class=full";
 /// Reason to skip a case that opens the storage again.
 const NO_REOPEN: &str =
     "the storage cannot be opened again; run without -volatile, or implement Factory::reopen";
@@ -55,6 +63,7 @@ pub async fn run(factory: &dyn Factory, options: &Options) -> Report {
     let runner = Runner::new("storage", options, factory.environment().canaries());
     let mut suite = Suite { factory, runner };
 
+    let retained = retention::begin(&mut suite).await;
     basic::run(&mut suite).await;
     list::run(&mut suite).await;
     versions::run(&mut suite).await;
@@ -68,6 +77,9 @@ pub async fn run(factory: &dyn Factory, options: &Options) -> Report {
     let lacks_kill = durability::run(&mut suite).await;
     service::run(&mut suite).await;
     faults::run(&mut suite).await;
+    if let Some(retained) = retained {
+        retention::end(&mut suite, retained).await;
+    }
     // This group is the last one, because it also checks the errors of all other cases.
     lifecycle::run(&mut suite).await;
 
@@ -170,22 +182,6 @@ impl Suite<'_> {
     }
 }
 
-/// Deletes all keys below a prefix.
-async fn clean(storage: &dyn Storage, prefix: &str) -> Verdict {
-    let mut folders = vec![prefix.to_owned()];
-    while let Some(folder) = folders.pop() {
-        for name in walk(storage, &folder, 0).await? {
-            if name.ends_with('/') {
-                folders.push(format!("{folder}{name}"));
-            } else {
-                storage.delete(op(), &format!("{folder}{name}")).await?;
-            }
-        }
-    }
-    let left = walk(storage, prefix, 0).await?;
-    ensure(left.is_empty(), || format!("{left:?} are listed after all keys were deleted"))
-}
-
 /// Returns the context, with a deadline, for one call to the storage.
 fn op() -> Op {
     Op::within(CALL_TIMEOUT)
@@ -248,6 +244,29 @@ impl Setup<'_> {
     /// Returns the count `quick` or `full`, depending on the size of the conformance run.
     fn sized(&self, quick: usize, full: usize) -> usize {
         self.class.sized(quick, full)
+    }
+
+    fn is_quick(&self) -> bool {
+        self.class == Class::Quick
+    }
+
+    /// Returns `quick` in a quick run, and `deciding` in a longer one.
+    fn pick<T>(&self, quick: T, deciding: T) -> T {
+        if self.is_quick() { quick } else { deciding }
+    }
+
+    /// Returns a source of values up to the declared limit.
+    fn values(&self) -> Values {
+        Values::new(self.seed, self.caps.max_value_bytes)
+    }
+
+    /// Opens the storage again, and reports whether the factory can do this without losing data.
+    /// Call it before the first write.
+    async fn try_reopen(&self, storage: Arc<dyn Storage>) -> Result<(Arc<dyn Storage>, bool)> {
+        match self.factory.reopen(storage).await? {
+            Some(storage) => Ok((storage, true)),
+            None => Ok((self.factory.open().await?, false)),
+        }
     }
 
     /// Drops the last reference to a storage instance, as in a crash, and opens the storage again.

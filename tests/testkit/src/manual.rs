@@ -134,11 +134,7 @@ fn size(bytes: usize) -> String {
 }
 
 fn result(report: &Report) -> String {
-    // Whether a quick run skips L11 depends on the speed of the machine.
-    let mut counted = report.clone();
-    counted.cases.retain(|case| case.id != "L11");
-
-    let (passed, skipped, _failed, excused) = counted.counts();
+    let (passed, skipped, _failed, excused) = report.counts();
     let known = if excused > 0 { format!(", {excused} known to fail") } else { String::new() };
     format!("{passed} passed, {skipped} skipped{known}")
 }

@@ -18,19 +18,22 @@ pub(super) const RULES: &[Rule] = &[
     Rule::tested(
         "Two different values of a key never have the same version, not even if the key was \
          deleted in between.",
-        "V03 D05",
-        "HashesOnlyTheStart CountsPerKey ForgetsRevision RecountsVersions",
+        "V03 S09 D05",
+        "HashesOnlyTheStart CountsPerKey ForgetsRevision RecountsVersions RestartsVersions",
     ),
     Rule::tested(
         "Every call is linearizable: it sees all writes that were acknowledged before, through \
          any instance on any node.",
-        "C01 C03 S05 F10 F16",
-        "CachesAbsence CachesListings JoinsRunningReads RepeatsUncheckedWrites RepeatsDeletions",
+        "C01 C03 S05 S09 F10 F13 F16",
+        "CachesAbsence CachesListings JoinsRunningReads RepeatsUncheckedWrites RepeatsDeletions \
+         KeepsLargeValue KeepsOldChunks WritesChunksInPlace PrunesFolders KeepsLateAnswers \
+         ResendsDuringCall",
     ),
     Rule::tested(
         "Acknowledged writes are durable.",
-        "D01 D02 D03 D04 D05 F19",
-        "KeepsNothing ReloadsOnlySmallValues LosesNewestWrite IgnoresFailedDeletions",
+        "D01 D02 D03 D04 D05 D07 F15 F19",
+        "KeepsNothing ReloadsOnlySmallValues LosesNewestWrite IgnoresFailedDeletions \
+         ResendsDeletions IgnoresFailedChunks",
     ),
     Rule::untested(
         "Acknowledged writes are durable.",
@@ -48,7 +51,8 @@ pub(super) const RULES: &[Rule] = &[
          stops resending.",
         "F23",
         "QueuesWrites QueuesDeletions QueuesSwaps QueuesUntilDeadline FlushesWithNextWrite \
-         RetriesAfterBreak RetriesAfterTimeout KeepsCancelledWrites AbandonsItsTask",
+         RetriesAfterBreak RetriesAfterTimeout KeepsCancelledWrites AbandonsItsTask \
+         ResendsFailedWrites",
     ),
     Rule::untested(
         "An abandoned write must not arrive later.",
@@ -69,12 +73,12 @@ pub(super) const RULES: &[Rule] = &[
     Rule::tested(
         "Returns the value of a key and its version, or `None` if the key does not exist.",
         "S01 S03 S04 F17",
-        "TakesEmptyForAbsent TakesCutsForAbsence",
+        "TakesEmptyForAbsent TakesCutsForAbsence EndsValueAtError",
     ),
     Rule::tested(
         "Lists the immediate children of `prefix`, which is empty or ends in `/`.",
         "L01 L05 L06 L08 L10",
-        "SkipsNeighbours ListsNoTop",
+        "SkipsNeighbours ListsNoTop MatchesPatterns",
     ),
     Rule::tested(
         "The names are relative to `prefix` and in byte order: a key as `name`, a subtree once \
@@ -89,8 +93,8 @@ pub(super) const RULES: &[Rule] = &[
     ),
     Rule::tested(
         "If `limit` is 0, the storage chooses the size of the page.",
-        "L01 L07 L11",
-        "TakesZeroAsLimit ScansFewKeys HasCappedService",
+        "L01 L07",
+        "TakesZeroAsLimit ScansFewKeys FoldsFewRows HasCappedService",
     ),
     Rule::untested(
         "The storage must not read values for this.",
@@ -121,8 +125,9 @@ pub(super) const RULES: &[Rule] = &[
     Rule::tested(
         "If a check fails, nothing is written, and the error is `Error::check_failed` with the \
          index of the check.",
-        "B03 B09 B13 B15",
-        "NamesFirstCheck KeepsOneCheckPerKey SkipsBatchesWithoutWrites DeletesDespiteConflict",
+        "B03 B09 B13 B15 S09",
+        "NamesFirstCheck KeepsOneCheckPerKey SkipsBatchesWithoutWrites DeletesDespiteConflict \
+         WritesChunksBeforeChecks",
     ),
     Rule::tested(
         "Declares that `apply` accepts one put with one check of the same key.",

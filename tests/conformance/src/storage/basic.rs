@@ -10,7 +10,7 @@ use plugin_api::{
 
 use crate::{
     case::{Verdict, ensure, equal, refused, refused_check, skip},
-    storage::{Context, Suite, children, op, read, walk},
+    storage::{Context, Suite, children, model, op, read, walk},
 };
 
 pub(super) async fn run(suite: &mut Suite<'_>) {
@@ -24,7 +24,7 @@ pub(super) async fn run(suite: &mut Suite<'_>) {
         .case("S07", "all valid UTF-8 keys are distinct, and invalid keys are refused", alphabet)
         .await;
     suite.case("S08", "the declared limits of keys and values are exact", limits).await;
-    suite.case("S09", "values of all sizes are stored without a change", sizes).await;
+    suite.case("S09", "a value of any size replaces one of any other size", sizes).await;
     suite.case("S10", "the storage reports that it is healthy", healthy).await;
     suite.case("S11", "the longest keys are distinct, listed and checked", longest_keys).await;
 }
@@ -133,6 +133,11 @@ const TRICKY_NAMES: &[&str] = &[
     "nul.txt",
     "a.",
     " a ",
+    "a ",
+    "a /b",
+    "A/c",
+    "a/d",
+    "\u{ff5e}",
     "-rf",
     "~",
     "$HOME",
@@ -160,7 +165,16 @@ async fn alphabet(cx: &Context<'_>) -> Verdict {
         equal(&format!("the key {name:?}"), cx.get(name).await?, Some(value.clone()))?;
     }
     let want = children(model.keys().map(String::as_str), "");
-    equal("the listing", cx.list("").await?, want)?;
+    equal("the listing", cx.list("").await?, want.clone())?;
+
+    if !cx.is_quick() {
+        // Each name becomes a cursor, and each folder a prefix.
+        equal("pages of one name", &walk(&*cx.storage, &cx.prefix, 1).await?, &want)?;
+        for folder in want.iter().filter(|name| name.ends_with('/')) {
+            let inner = children(model.keys().map(String::as_str), folder);
+            equal(&format!("the folder {folder:?}"), cx.list(folder).await?, inner)?;
+        }
+    }
 
     for name in model.keys() {
         cx.delete(name).await?;
@@ -262,15 +276,9 @@ fn long_key(cx: &Context<'_>, unit: &str, length: usize) -> String {
 }
 
 async fn sizes(cx: &Context<'_>) -> Verdict {
-    let mut random = cx.random();
-    for size in [0, 1, 4_095, 4_096, 65_536, cx.caps.max_value_bytes] {
-        let size = size.min(cx.caps.max_value_bytes);
-        let value = random.bytes(size);
-        cx.put("sized", value.clone()).await?;
-        let got = cx.get("sized").await?.unwrap_or_default();
-        ensure(got == value, || format!("a value of {size} bytes came back changed"))?;
-    }
-    Ok(())
+    let values = cx.values();
+    let other = if cx.is_quick() { cx.storage.clone() } else { cx.other().await? };
+    model::check(cx, &*other, &values, 0, &model::sweep::steps(cx, &values)).await
 }
 
 async fn healthy(cx: &Context<'_>) -> Verdict {

@@ -8,7 +8,7 @@ use tokio::task::JoinSet;
 
 use crate::{
     case::{Verdict, ensure, equal, refused, task_result},
-    storage::{Context, Suite, op},
+    storage::{Context, Suite, bulk::count_fitting, op},
 };
 
 /// Number of keys per batch in conformance case `B07`.
@@ -136,18 +136,6 @@ async fn limits(cx: &Context<'_>) -> Verdict {
     let fit = count_fitting(&writes, bytes);
     cx.apply(&[], writes.get(..fit).unwrap_or_default()).await?;
     equal("a batch within the limit", cx.list("large/").await?.len(), fit)
-}
-
-/// Returns how many of the first writes have at most `bytes_max` bytes together.
-fn count_fitting(writes: &[Write], bytes_max: usize) -> usize {
-    let mut sum = 0;
-    for (count, write) in writes.iter().enumerate() {
-        sum += write.bytes();
-        if sum > bytes_max {
-            return count;
-        }
-    }
-    writes.len()
 }
 
 async fn empty(cx: &Context<'_>) -> Verdict {

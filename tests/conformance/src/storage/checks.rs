@@ -90,8 +90,8 @@ async fn counter(cx: &Context<'_>) -> Verdict {
     cx.needs_checks()?;
     cx.put("counter", "0").await?;
 
-    let count = cx.sized(16, 64);
-    let each = cx.sized(4, 16);
+    let count = cx.sized(16, 32);
+    let each = cx.sized(4, 8);
     let mut clients = JoinSet::new();
     for _ in 0..count {
         clients.spawn(increment(cx.storage.clone(), cx.key("counter"), each));

@@ -11,8 +11,7 @@ use plugin_api::{Storage, Write};
 
 use crate::{
     case::{Verdict, ensure, equal},
-    random::Random,
-    storage::{Setup, Suite, op, read, walk},
+    storage::{Setup, Suite, model::workload::Workload, op, read, walk},
 };
 
 /// Number of writes per batch in conformance case `D02`.
@@ -81,6 +80,17 @@ async fn killed(setup: &Setup<'_>, mut storage: Arc<dyn Storage>) -> Verdict<boo
         let older = walk(&*storage, &setup.key("old/"), 0).await?;
         equal("the number of older keys after a kill of the process", older.len(), 1)?;
     }
+
+    // A counter that begins again with each process repeats its versions in the second one.
+    let mut workload = Workload::new(setup);
+    for _ in 0..setup.pick(0, 2) {
+        let Some(opened) = setup.factory.write_and_kill(storage, &workload.delegate()).await?
+        else {
+            return Ok(false);
+        };
+        storage = opened;
+        workload.compare(&*storage, "after a kill of the process").await?;
+    }
     Ok(true)
 }
 
@@ -102,24 +112,18 @@ async fn batches(setup: &Setup<'_>, storage: Arc<dyn Storage>) -> Verdict {
 }
 
 async fn closed(setup: &Setup<'_>, storage: Arc<dyn Storage>) -> Verdict {
-    let storage = setup.reopen(storage).await?;
-    storage.put(op(), &setup.key("k"), Bytes::from("v")).await?;
+    let mut storage = setup.reopen(storage).await?;
+    let mut workload = Workload::new(setup);
 
-    // A backend that serves from memory reads its own format only when it opens.
-    let mut random = Random::new(setup.seed);
-    let entries = [("empty", 0), ("large", 200_000), ("é日本𝄞", 9), (" a\t=\"\\\n,%2F ", 999)];
-    let entries = entries.map(|(name, size)| {
-        (name, Bytes::from(random.bytes(setup.caps.max_value_bytes.min(size))))
-    });
-    for (name, value) in &entries {
-        storage.put(op(), &setup.key(name), value.clone()).await?;
-    }
+    for round in 0..setup.sized(1, 3) {
+        workload.write(&*storage).await?;
 
-    storage.close().await?;
-    let storage = setup.reopen(storage).await?;
-    for (name, value) in entries {
-        let is_kept = read(&storage, &setup.key(name)).await? == Some(value);
-        ensure(is_kept, || format!("the entry {name:?} is missing or changed after a restart"))?;
+        // The second round drops its instance, like the other cases of this group.
+        if round != 1 {
+            storage.close().await?;
+        }
+        storage = setup.reopen(storage).await?;
+        workload.compare(&*storage, "after reopening").await?;
     }
-    equal("k", read(&storage, &setup.key("k")).await?, Some(Bytes::from("v")))
+    Ok(())
 }

@@ -37,6 +37,7 @@ mod delays;
 mod listing;
 mod outages;
 mod pauses;
+mod replacements;
 mod statuses;
 
 pub(super) async fn run(suite: &mut Suite<'_>) {

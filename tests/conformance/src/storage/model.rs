@@ -1,226 +1,333 @@
-//! Compares random calls with a model, which is a sorted map. Reduces a failed run to the calls
-//! that are needed to reproduce the failure.
+//! Compares calls with a model, which is a sorted map. Reduces a failed run to the calls that are
+//! needed to reproduce the failure.
+//!
+//! `random.rs` and `sweep.rs` choose the calls. `workload.rs` keeps a model across restarts.
 
 use std::{
-    collections::BTreeMap,
-    sync::atomic::{AtomicU64, Ordering},
+    collections::{BTreeMap, BTreeSet},
+    fmt,
+    time::{Duration, Instant},
 };
 
 use bytes::Bytes;
-use plugin_api::{Capabilities, Check, Entry, Version, Write};
+use plugin_api::{Check, Entry, Storage, Version, Write};
 
 use crate::{
-    Random,
-    case::{Stop, Verdict, equal, fail, refused_check},
-    storage::{Context, children, op},
+    case::{Stop, Verdict, abbreviated, ensure, equal, fail, refused_check},
+    storage::{
+        Context, bulk, children, op,
+        sizes::{Value, Values, difference},
+        walk,
+    },
 };
 
-/// Storage keys of the model-based test. There are few, so that calls affect each other.
-const NAMES: [&str; 9] = ["a", "a/b", "a/b/c", "a-b", "a0", "_a", "_a/b", "x/y/z", "x"];
-/// Storage folders that the model-based test lists.
-const FOLDERS: [&str; 5] = ["", "a/", "a/b/", "_a/", "x/"];
-/// Pagination cursors (`after`) for the listings of the model-based test.
-const AFTERS: [&str; 7] = ["", "a", "a/", "_a", "b", "a/b", "zz"];
+pub(super) mod random;
+pub(super) mod sweep;
+pub(super) mod workload;
+
+/// Length of the folder of one run below the prefix of its case, such as `r001/`, in bytes.
+const FOLDER_BYTES: usize = 5;
 /// Maximum number of attempts to shorten a failing sequence of storage calls.
 const ATTEMPTS_MAX: usize = 300;
+/// Time after which no further attempt begins.
+const SHORTENING_TIME: Duration = Duration::from_secs(30);
+/// Maximum number of calls in a failure message.
+const SHOWN_STEPS_MAX: usize = 30;
+
+/// A key or a folder, relative to the prefix of a model.
+#[derive(Clone)]
+pub(super) struct Name(String);
 
 /// A storage call in a model-based test, which compares the call's result with that of the model.
 #[derive(Clone, Debug)]
 pub(super) enum Step {
-    Get(&'static str),
-    Put(&'static str, u64),
-    Delete(&'static str),
-    List { folder: &'static str, after: &'static str, limit: usize },
-    Apply { checks: Vec<(&'static str, Expect)>, writes: Vec<(&'static str, Option<u64>)> },
+    Get(Name),
+    List {
+        folder: Name,
+        after: Name,
+        limit: usize,
+    },
+    /// A write without a value is a deletion.
+    Apply {
+        checks: Vec<(Name, Expect)>,
+        writes: Vec<(Name, Option<Value>)>,
+    },
+    /// The following calls use the other instance of the storage.
+    SwitchInstance,
 }
 
-/// Whether a check in a storage batch must succeed.
-#[derive(Clone, Copy, Debug)]
+/// The result that a check in a storage batch must have.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(super) enum Expect {
-    /// A batch check that passes: it expects the key's current version, or its absence if the key
-    /// is missing.
+    /// The check expects the key's current version, or its absence if the key is missing.
     Holds,
-    /// The batch check expects a wrong version, so it must fail.
-    Fails,
+    /// The check expects an earlier version, so it must fail.
+    Outdated,
+    /// The check expects that an existing key is absent, or the reverse, so it must fail.
+    Opposite,
 }
 
-/// Returns random storage calls for the model-based test.
-pub(super) fn steps(random: &mut Random, count: usize, caps: &Capabilities) -> Vec<Step> {
-    (0..count).map(|_| step(random, caps)).collect()
-}
-
-fn step(random: &mut Random, caps: &Capabilities) -> Step {
-    let kinds = if caps.atomic_batch() { 100 } else { 85 };
-    match random.below(kinds) {
-        0..30 => Step::Get(name(random)),
-        30..50 => Step::Put(name(random), random.next_u64()),
-        50..65 => Step::Delete(name(random)),
-        65..85 => Step::List {
-            folder: random.choose(&FOLDERS).copied().unwrap_or_default(),
-            after: random.choose(&AFTERS).copied().unwrap_or_default(),
-            limit: random.below(5),
-        },
-        _ => batch(random, caps),
-    }
-}
-
-fn batch(random: &mut Random, caps: &Capabilities) -> Step {
-    let checked = if caps.checks { random.below(3) } else { 0 };
-    let expect = |random: &mut Random| {
-        if random.percent(85) { Expect::Holds } else { Expect::Fails }
-    };
-    let checks = (0..checked).map(|_| (name(random), expect(random))).collect();
-    let value = |random: &mut Random| random.percent(65).then(|| random.next_u64());
-    let count = random.below(6).min(caps.max_batch_ops);
-    let writes = (0..count).map(|_| (name(random), value(random))).collect();
-    Step::Apply { checks, writes }
-}
-
-fn name(random: &mut Random) -> &'static str {
-    random.choose(&NAMES).copied().unwrap_or("a")
-}
-
-/// Runs a sequence of storage calls below a new key prefix, and compares each result with an
-/// in-memory model.
-pub(super) async fn run(cx: &Context<'_>, steps: &[Step]) -> Verdict {
-    static RUNS: AtomicU64 = AtomicU64::new(0);
-    let prefix = cx.key(&format!("run-{}/", RUNS.fetch_add(1, Ordering::Relaxed)));
-    let mut model = Model::default();
-    for (n, step) in steps.iter().enumerate() {
-        if let Err(Stop::Fail(why)) = run_step(cx, &prefix, &mut model, step).await {
-            return fail(format!("step {n}, {step:?}: {why}"));
-        }
-    }
-    Ok(())
-}
-
-/// In-memory model of the data that the storage must contain.
-#[derive(Default)]
+/// In-memory model of the data that the storage must contain below a prefix.
 struct Model {
-    entries: BTreeMap<&'static str, Entry>,
-    /// An outdated version of each storage key.
-    earlier: BTreeMap<&'static str, Version>,
+    prefix: String,
+    values: Values,
+    entries: BTreeMap<String, Entry>,
+    /// Each name that a batch has tried to change, with all entries that it has had.
+    history: BTreeMap<String, Vec<Entry>>,
 }
 
-async fn run_step(cx: &Context<'_>, prefix: &str, model: &mut Model, step: &Step) -> Verdict {
-    let key = |name: &str| format!("{prefix}{name}");
-    match step {
-        Step::Get(name) => {
-            let got = cx.storage.get(op(), &key(name)).await?;
-            equal("get", got, model.entries.get(name).cloned())
-        }
-        Step::Put(name, value) => {
-            let version = cx.storage.put(op(), &key(name), bytes(*value)).await?;
-            model.write(&[(*name, Some(*value))], &[version])
-        }
-        Step::Delete(name) => {
-            cx.storage.delete(op(), &key(name)).await?;
-            model.write(&[(*name, None)], &[Version::NONE])
-        }
-        Step::List { folder, after, limit } => {
-            let page = cx.storage.list(op(), &key(folder), after, *limit).await?;
+/// Runs calls in the new folder with this number, and compares all results with a model.
+pub(super) async fn check(
+    cx: &Context<'_>,
+    other: &dyn Storage,
+    values: &Values,
+    number: usize,
+    steps: &[Step],
+) -> Verdict {
+    let run = async |folder: String, steps: &[Step]| {
+        let mut model = Model::new(cx.key(&folder), values.clone());
+        model.run([&*cx.storage, other], steps).await?;
+        model.compare(&*cx.storage, "after the last call").await
+    };
+    let Err(Stop::Fail(why)) = run(format!("r{number:03}/"), steps).await else { return Ok(()) };
 
-            let mut want = children(model.entries.keys().copied(), folder);
-            want.retain(|name| name.as_str() > *after);
-            let size = if *limit == 0 { want.len() } else { want.len().min(*limit) };
-            let more = want.len() > size;
-            want.truncate(size);
-            equal("list", (page.keys, page.more), (want, more))
-        }
-        Step::Apply { checks, writes } => {
-            let holds: Vec<bool> =
-                checks.iter().map(|(_, expect)| matches!(expect, Expect::Holds)).collect();
-            let checks: Vec<Check> =
-                checks.iter().map(|(name, expect)| model.check(key(name), name, *expect)).collect();
-            let batch: Vec<Write> = writes
-                .iter()
-                .map(|(name, value)| match value {
-                    Some(value) => Write::Put(key(name), bytes(*value)),
-                    None => Write::Delete(key(name)),
-                })
-                .collect();
+    let attempt = async |attempt: usize, steps: &[Step]| {
+        // Concurrent runs must not share a folder.
+        let folder = format!("{:04x}/", number * ATTEMPTS_MAX + attempt);
+        let verdict = run(folder.clone(), steps).await;
+        // The cleanup after the case reports what remains.
+        let _ = bulk::clean(&*cx.storage, &cx.key(&folder)).await;
+        verdict
+    };
+    let (steps, why) = shortened(steps.to_vec(), why, attempt).await;
 
-            let result = cx.storage.apply(op(), &checks, &batch).await;
-            if holds.contains(&false) {
-                return refused_check("the batch", result, &holds);
-            }
-            model.write(writes, &result?)
+    let shown = steps.iter().take(SHOWN_STEPS_MAX);
+    let lines: String = shown.map(|step| format!("\n  {}", abbreviated(step))).collect();
+    fail(format!("{why}; {} calls lead to the failure, beginning with:{lines}", steps.len()))
+}
+
+/// Removes calls from a failing sequence as long as it still fails. Returns the remaining calls and
+/// their failure.
+async fn shortened(
+    mut steps: Vec<Step>,
+    mut why: String,
+    attempt: impl AsyncFn(usize, &[Step]) -> Verdict,
+) -> (Vec<Step>, String) {
+    let end = Instant::now() + SHORTENING_TIME;
+    let mut chunk = steps.len().div_ceil(2);
+    let mut start = 0;
+
+    for number in 0..ATTEMPTS_MAX {
+        if start >= steps.len() {
+            (chunk, start) = (chunk / 2, 0);
+        }
+        if chunk == 0 || Instant::now() > end {
+            break;
+        }
+
+        let mut fewer = steps.clone();
+        fewer.drain(start..(start + chunk).min(steps.len()));
+        match attempt(number, &fewer).await {
+            Err(Stop::Fail(still)) => (steps, why) = (fewer, still),
+            _ => start += chunk,
         }
     }
+    (steps, why)
 }
+
+// === impl Model ===
 
 impl Model {
-    /// Applies writes to the model of the storage, with the versions that the tested storage
-    /// returned.
-    fn write(&mut self, writes: &[(&'static str, Option<u64>)], versions: &[Version]) -> Verdict {
-        equal("the number of versions", versions.len(), writes.len())?;
-        for ((name, value), version) in writes.iter().zip(versions) {
-            let before = match value {
-                Some(value) => {
-                    let entry = Entry { value: bytes(*value), version: *version };
-                    self.entries.insert(name, entry)
+    fn new(prefix: String, values: Values) -> Self {
+        Self { prefix, values, entries: BTreeMap::new(), history: BTreeMap::new() }
+    }
+
+    fn key(&self, name: &str) -> String {
+        format!("{}{name}", self.prefix)
+    }
+
+    /// Makes calls, and compares each result with the model.
+    async fn run(&mut self, mut instances: [&dyn Storage; 2], steps: &[Step]) -> Verdict {
+        for (number, step) in steps.iter().enumerate() {
+            let [storage, _] = instances;
+            let verdict = match step {
+                Step::Get(name) => self.get(storage, name).await,
+                Step::List { folder, after, limit } => {
+                    self.list(storage, folder, after, *limit).await
                 }
-                None => self.entries.remove(name),
+                Step::Apply { checks, writes } => self.apply(storage, checks, writes).await,
+                Step::SwitchInstance => {
+                    instances.reverse();
+                    Ok(())
+                }
             };
-            if let Some(before) = before {
-                self.earlier.insert(name, before.version);
+
+            if let Err(Stop::Fail(why)) = verdict {
+                return fail(format!("call {number}, {}: {why}", abbreviated(step)));
             }
         }
         Ok(())
     }
 
-    fn check(&self, key: String, name: &str, expect: Expect) -> Check {
+    async fn get(&self, storage: &dyn Storage, Name(name): &Name) -> Verdict {
+        let got = storage.get(op(), &self.key(name)).await?;
+        let want = self.entries.get(name);
+
+        let values = [got.as_ref(), want].map(|entry| entry.map(|entry| &entry.value));
+        let [got_value, want_value] = values;
+        ensure(got_value == want_value, || difference(got_value, want_value))?;
+        equal("the version", got.map(|entry| entry.version), want.map(|entry| entry.version))
+    }
+
+    async fn list(
+        &self,
+        storage: &dyn Storage,
+        Name(folder): &Name,
+        Name(after): &Name,
+        limit: usize,
+    ) -> Verdict {
+        let page = storage.list(op(), &self.key(folder), after, limit).await?;
+        let mut want = self.children(folder);
+        want.retain(|name| name > after);
+
+        // A storage may return a short page if it reports that more names follow.
+        let most = if limit == 0 { want.len() } else { want.len().min(limit) };
+        let size = if page.more { page.keys.len().max(1).min(most) } else { most };
+        let more = page.more && size > 0 || want.len() > size;
+        want.truncate(size);
+        equal("the page and `more`", (page.more, page.keys), (more, want))
+    }
+
+    async fn apply(
+        &mut self,
+        storage: &dyn Storage,
+        checks: &[(Name, Expect)],
+        writes: &[(Name, Option<Value>)],
+    ) -> Verdict {
+        let holds: Vec<bool> = checks.iter().map(|(_, expect)| *expect == Expect::Holds).collect();
+        let checks: Vec<Check> =
+            checks.iter().map(|(Name(name), expect)| self.check(name, *expect)).collect();
+        let batch = self.batch(writes);
+
+        let result = storage.apply(op(), &checks, &batch).await;
+        if holds.contains(&false) {
+            return refused_check("the batch", result, &holds);
+        }
+        let versions = result?;
+        equal("the number of versions", versions.len(), writes.len())?;
+
+        // Only the last write of a key becomes visible, so an earlier one may have the same version.
+        let last: BTreeMap<&String, (Option<Value>, Version)> = writes
+            .iter()
+            .zip(versions)
+            .map(|((Name(name), value), version)| (name, (*value, version)))
+            .collect();
+        for (name, (value, version)) in last {
+            self.set(name, value, version);
+            self.record_version(name, version)?;
+        }
+        Ok(())
+    }
+
+    /// Returns the writes for the storage, and remembers their names for [`compare`](Self::compare).
+    fn batch(&mut self, writes: &[(Name, Option<Value>)]) -> Vec<Write> {
+        let write = |(Name(name), value): &(Name, Option<Value>)| {
+            self.history.entry(name.clone()).or_default();
+            match value {
+                Some(value) => Write::Put(self.key(name), self.values.bytes(*value)),
+                None => Write::Delete(self.key(name)),
+            }
+        };
+        writes.iter().map(write).collect()
+    }
+
+    fn set(&mut self, name: &str, value: Option<Value>, version: Version) {
+        match value.map(|value| Entry { value: self.values.bytes(value), version }) {
+            Some(entry) => self.entries.insert(name.to_owned(), entry),
+            None => self.entries.remove(name),
+        };
+    }
+
+    /// Sets the version of an existing key. Fails if another value of the key has had that version.
+    fn record_version(&mut self, name: &str, version: Version) -> Verdict {
+        let Some(entry) = self.entries.get_mut(name) else { return Ok(()) };
+        entry.version = version;
+
+        let history = self.history.entry(name.to_owned()).or_default();
+        let is_reused =
+            history.iter().any(|old| old.version == version && old.value != entry.value);
+        history.push(entry.clone());
+        ensure(!is_reused, || {
+            format!("two values of {:?} both have {version:?}", Name(name.to_owned()))
+        })
+    }
+
+    fn check(&self, name: &str, expect: Expect) -> Check {
+        let key = self.key(name);
         let present = self.entries.get(name).map(|entry| entry.version);
         match (expect, present) {
-            (Expect::Holds, None) => Check::Absent(key),
+            (Expect::Holds, None) | (Expect::Opposite, Some(_)) => Check::Absent(key),
             (Expect::Holds, Some(version)) => Check::VersionIs(key, version),
-            (Expect::Fails, _) => {
-                let earlier = self.earlier.get(name).copied();
-                let other = earlier.filter(|version| Some(*version) != present);
-                Check::VersionIs(key, other.unwrap_or(Version::of_value(b"another value")))
+            _ => {
+                let history = self.history.get(name).into_iter().flatten().rev();
+                let earlier = history.map(|old| old.version).find(|old| Some(*old) != present);
+                Check::VersionIs(key, earlier.unwrap_or(Version::of_value(b"another value")))
             }
         }
     }
-}
 
-/// Returns up to 300 pseudo-random bytes, with `value` as the seed.
-fn bytes(value: u64) -> Bytes {
-    let mut random = Random::new(value);
-    let length = random.below(300);
-    Bytes::from(random.bytes(length))
-}
-
-/// Shrinks a failing test sequence by removing storage calls as long as it still fails. Returns a
-/// description of the remaining calls.
-pub(super) async fn minimised(cx: &Context<'_>, mut steps: Vec<Step>) -> String {
-    let mut why = failure(cx, &steps).await.unwrap_or_else(|| "not reproducible".to_owned());
-    let mut attempts = 0;
-    let mut chunk = steps.len().div_ceil(2);
-
-    while chunk > 0 && attempts < ATTEMPTS_MAX {
-        let mut start = 0;
-        while start < steps.len() && attempts < ATTEMPTS_MAX {
-            attempts += 1;
-            let mut fewer = steps.clone();
-            fewer.drain(start..(start + chunk).min(steps.len()));
-            match failure(cx, &fewer).await {
-                Some(still) => {
-                    steps = fewer;
-                    why = still;
-                }
-                None => start += chunk,
-            }
-        }
-        chunk /= 2;
+    fn children(&self, folder: &str) -> Vec<String> {
+        let names = self.entries.range(folder.to_owned()..).map(|(name, _)| name.as_str());
+        children(names.take_while(|name| name.starts_with(folder)), folder)
     }
 
-    let lines: Vec<String> = steps.iter().map(|step| format!("  {step:?}")).collect();
-    format!("seed {}: {why}; these calls reproduce the failure:\n{}", cx.seed, lines.join("\n"))
+    /// Reads each key that was ever written, and lists each folder. Adopts the stored versions,
+    /// because the contract lets a restart change them.
+    async fn compare(&mut self, storage: &dyn Storage, moment: &str) -> Verdict {
+        let names: Vec<String> = self.history.keys().cloned().collect();
+        let keys: Vec<String> = names.iter().map(|name| self.key(name)).collect();
+
+        for (name, entry) in names.iter().zip(bulk::get_all(storage, &keys).await?) {
+            let got: Option<&Bytes> = entry.as_ref().map(|entry| &entry.value);
+            let want = self.entries.get(name).map(|entry| &entry.value);
+            ensure(got == want, || {
+                format!("{:?} {moment}: {}", Name(name.clone()), difference(got, want))
+            })?;
+            self.record_version(name, entry.map_or(Version::NONE, |entry| entry.version))?;
+        }
+
+        let folders: BTreeSet<&str> = names.iter().flat_map(|name| folders_above(name)).collect();
+        for folder in folders {
+            let got = walk(storage, &self.key(folder), 0).await?;
+            let what = format!("the listing of {:?} {moment}", Name(folder.to_owned()));
+            equal(&what, got, self.children(folder))?;
+        }
+        Ok(())
+    }
 }
 
-async fn failure(cx: &Context<'_>, steps: &[Step]) -> Option<String> {
-    match run(cx, steps).await {
-        Err(Stop::Fail(why)) => Some(why),
-        _ => None,
+/// Returns the folders that contain a name, beginning with the empty one.
+fn folders_above(name: &str) -> Vec<&str> {
+    let inner = name.match_indices('/').filter_map(|(slash, _)| name.get(..=slash));
+    std::iter::once("").chain(inner).collect()
+}
+
+// === impl Name ===
+
+impl From<&str> for Name {
+    fn from(name: &str) -> Self {
+        Self(name.to_owned())
+    }
+}
+
+impl fmt::Debug for Name {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        const SHOWN_MAX: usize = 40;
+        let start: String = self.0.chars().take(SHOWN_MAX).collect();
+        write!(f, "{start:?}")?;
+        if start.len() < self.0.len() {
+            write!(f, "… ({} bytes, {} folders)", self.0.len(), self.0.matches('/').count())?;
+        }
+        Ok(())
     }
 }

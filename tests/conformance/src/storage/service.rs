@@ -17,10 +17,10 @@ use crate::{
     case::{Verdict, ensure, equal, task_result},
     environment::Outage,
     recovery::until_stable,
-    storage::{Context, Suite, read, versions::write_values},
+    storage::{Context, Suite, model::workload::Workload, read, versions::write_values},
 };
 
-/// Number of values that one key gets before the outage, and after it. The last one is deleted.
+/// Number of values that one key gets before the first outage, and after each. The last one is deleted.
 const VALUES: usize = 21;
 /// Timeout of a call while the service may be down.
 const SHORT_TIMEOUT: Duration = Duration::from_secs(10);
@@ -37,22 +37,28 @@ pub(super) async fn run(suite: &mut Suite<'_>) {
 }
 
 async fn survives(cx: &Context<'_>, outage: Outage) -> Verdict {
-    while_idle(cx, outage).await?;
-    during_writes(cx, outage).await
-}
-
-/// Ends the service after the key with the newest version was deleted. A storage that finds its
-/// next version in the existing keys then repeats one.
-async fn while_idle(cx: &Context<'_>, outage: Outage) -> Verdict {
-    cx.put("before", "v").await?;
+    let mut workload = Workload::new(cx);
     let mut versions = HashMap::new();
-    write_values(cx, &cx.storage, 0..VALUES, &mut versions).await?;
-    outage.cause(cx.factory.environment()).await?;
-    until_stable(async || cx.get("probe").await).await?;
-    let is_kept = cx.get("before").await?.is_some();
-    ensure(is_kept, || format!("a write was acknowledged before the {outage}, and is lost"))?;
-    equal(&format!("a key that was deleted before the {outage}"), cx.get("k").await?, None)?;
-    write_values(cx, &cx.storage, VALUES..2 * VALUES, &mut versions).await
+
+    // A counter that begins again with the service repeats itself only after the second outage.
+    for round in 0..cx.pick(1, 2) {
+        workload.write(&*cx.storage).await?;
+
+        // The first outage follows the deletion of the newest version, which a storage that continues
+        // with its highest stored version then repeats. The second one follows large writes.
+        if round == 0 {
+            write_values(cx, &cx.storage, VALUES, &mut versions).await?;
+        }
+        outage.cause(cx.factory.environment()).await?;
+        until_stable(async || cx.get("probe").await).await?;
+
+        workload.compare(&*cx.storage, &format!("after the {outage}")).await?;
+        equal(&format!("a key that was deleted before the {outage}"), cx.get("k").await?, None)?;
+        write_values(cx, &cx.storage, VALUES, &mut versions).await?;
+    }
+
+    during_writes(cx, outage).await?;
+    workload.compare(&*cx.storage, &format!("after the {outage} during writes")).await
 }
 
 async fn during_writes(cx: &Context<'_>, outage: Outage) -> Verdict {

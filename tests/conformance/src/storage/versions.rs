@@ -1,7 +1,7 @@
 //! Storage conformance cases `V`: versions of values. The server compares them to detect that
 //! another node has written.
 
-use std::{collections::HashMap, ops::Range, sync::Arc};
+use std::{collections::HashMap, sync::Arc};
 
 use bytes::Bytes;
 use plugin_api::{Storage, Version, Write};
@@ -68,21 +68,29 @@ async fn stable(cx: &Context<'_>) -> Verdict {
     Ok(())
 }
 
-async fn unique(setup: &Setup<'_>, storage: Arc<dyn Storage>) -> Verdict {
+async fn unique(setup: &Setup<'_>, mut storage: Arc<dyn Storage>) -> Verdict {
     similar_values(setup, &storage).await?;
     let mut seen = HashMap::new();
-    let rounds = setup.sized(100, 5_000);
-    write_values(setup, &storage, 0..rounds, &mut seen).await?;
-    match setup.factory.reopen(storage).await? {
-        None => Ok(()),
-        Some(storage) => write_values(setup, &storage, rounds..2 * rounds, &mut seen).await,
+    write_values(setup, &storage, setup.sized(60, 1_100), &mut seen).await?;
+
+    // A counter that begins again with each instance repeats itself only in the second new instance.
+    for _ in 0..2 {
+        if let Some(second) = setup.factory.second().await? {
+            write_values(setup, &second, setup.sized(6, 60), &mut seen).await?;
+        }
     }
+    for _ in 0..2 {
+        let Some(reopened) = setup.factory.reopen(storage).await? else { break };
+        storage = reopened;
+        write_values(setup, &storage, setup.sized(30, 300), &mut seen).await?;
+    }
+    Ok(())
 }
 
 /// Fails if the version depends only on a part of a large value.
 async fn similar_values(setup: &Setup<'_>, storage: &Arc<dyn Storage>) -> Verdict {
     let key = setup.key("large");
-    let size = setup.caps.max_value_bytes.min(70_000);
+    let size = setup.caps.max_value_bytes.min(setup.pick(70_000, 4 << 20));
     let first = storage.put(op(), &key, Bytes::from(vec![0; size])).await?;
 
     for position in [0, size / 2, size.saturating_sub(1)] {
@@ -95,16 +103,16 @@ async fn similar_values(setup: &Setup<'_>, storage: &Arc<dyn Storage>) -> Verdic
     Ok(storage.delete(op(), &key).await?)
 }
 
-/// Writes different values to one storage key, and deletes the key after every third write. Fails
+/// Writes `count` new values to one storage key, and deletes the key after every third write. Fails
 /// if a value gets the version of an earlier value.
 pub(super) async fn write_values(
     setup: &Setup<'_>,
     storage: &Arc<dyn Storage>,
-    values: Range<usize>,
+    count: usize,
     seen: &mut HashMap<Version, usize>,
 ) -> Verdict {
     let key = setup.key("k");
-    for value in values {
+    for value in seen.len()..seen.len() + count {
         let version = storage.put(op(), &key, Bytes::from(value.to_string())).await?;
         if let Some(earlier) = seen.insert(version, value) {
             return fail(format!("the values {earlier} and {value} both have {version:?}"));

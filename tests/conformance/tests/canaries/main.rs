@@ -6,6 +6,7 @@
 mod bypass;
 mod ciphers;
 mod client;
+mod deciding;
 mod http;
 mod late;
 mod lock_clients;
@@ -61,8 +62,7 @@ fn options(only: &[&str]) -> Options {
 fn assert_conforms(report: &Report, skipped: &[&str]) {
     report.assert_ok();
     let skips = report.cases.iter().filter(|case| matches!(case.outcome, CaseOutcome::Skip(_)));
-    // A slow machine skips L11.
-    let mut skips: Vec<&str> = skips.map(|case| case.id).filter(|id| *id != "L11").collect();
+    let mut skips: Vec<&str> = skips.map(|case| case.id).collect();
     skips.sort_unstable();
     assert_eq!(skips, skipped, "{report}");
 }
@@ -148,7 +148,8 @@ async fn correct_storages_pass() {
     let report = storage::run(&Store::new(CAPABILITIES, None), &options(&[])).await;
     let network: Vec<String> = (1..=23).map(|number| format!("F{number:02}")).collect();
     let other = ["U01", "U02", "Y01", "Y06"];
-    assert_conforms(&report, &network.iter().map(String::as_str).chain(other).collect::<Vec<_>>());
+    let skipped = ["D07"].into_iter().chain(network.iter().map(String::as_str)).chain(other);
+    assert_conforms(&report, &skipped.collect::<Vec<_>>());
     let simple = Store::new(Capabilities::basic(), None);
     let report = storage::run(&simple, &options(&["B", "U", "V"])).await;
     let batches = ["B01", "B02", "B03", "B04", "B05", "B07", "B08", "B09", "B10", "B11"];
@@ -160,10 +161,10 @@ async fn correct_storages_pass() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_correct_provider_with_a_network_passes() {
     let report = storage::run(&RemoteFactory::start(None, None).await, &options(&[])).await;
-    // These cases need restarts, TLS, HTTP, settings, a clock, or fewer capabilities.
+    // These cases need restarts, TLS, HTTP, settings, a clock, fewer capabilities or a full run.
     assert_conforms(
         &report,
-        &["D04", "D05", "F07", "F21", "F22", "F23", "U01", "U02", "Y01", "Y06"],
+        &["D04", "D05", "D07", "F07", "F21", "F22", "F23", "U01", "U02", "Y01", "Y06"],
     );
     let report = ha_lock::run(&RemoteFactory::start(None, None).await, &options(&[])).await;
     assert_conforms(&report, &["H11", "H12", "H17", "H22"]);
@@ -207,11 +208,11 @@ async fn faults_at_limits_and_in_outages_are_found() {
         check_store(StoreFault::PublishesManyBytesInParts, "B14", "has seen the batch"),
         check_store(StoreFault::TruncatesKeys, "S11", "the first key"),
         check_store(StoreFault::SkipsNeighbours, "L01", "want"),
-        check_store(StoreFault::ScansFewKeys, "L07", "2000 of 3000 names"),
-        check_store(StoreFault::HasCappedService, "L11", "5000 of 10100 names"),
+        check_store(StoreFault::ScansFewKeys, "L07", "have 2 of 5 names"),
+        check_store(StoreFault::MatchesPatterns, "L08", "a_: got"),
         check_store(StoreFault::ListsNoTop, "L10", "the listing of \"\" lacks"),
-        check_store(StoreFault::KeepsNothing, "D04", "before the restart, and is lost"),
-        check_store(StoreFault::KeepsNothing, "D05", "before the crash, and is lost"),
+        check_store(StoreFault::KeepsNothing, "D04", "after the restart: got no value"),
+        check_store(StoreFault::KeepsNothing, "D05", "after the crash: got no value"),
         check_store(StoreFault::LosesNewestWrite, "D05", "has 0 of 2 writes"),
         check_store(StoreFault::RecountsVersions, "D05", "both have"),
     );

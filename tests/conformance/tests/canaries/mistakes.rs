@@ -306,7 +306,7 @@ async fn wrong_results_are_found() {
         check(Mistake::DeletesLast, "B02", "kept: got None"),
         check(Mistake::RefusesMissingKeys, "S02", "no such key"),
         check(Mistake::OmitsVersionsOfDeletions, "V01", "a deletion"),
-        check(Mistake::ReloadsOnlySmallValues, "D03", "\"large\" is missing"),
+        check(Mistake::ReloadsOnlySmallValues, "D03", "after reopening: got no value"),
         check(Mistake::HashesOnlyTheStart, "V03", "differ in byte"),
         check(Mistake::KeepsFileLock, "D03", "the data is locked"),
         check(Mistake::LearnsLimitsLate, "S03", "the capabilities"),

@@ -23,6 +23,8 @@ pub(crate) const CAPABILITIES: Capabilities = Capabilities::basic()
 const GAP: Duration = Duration::from_millis(1);
 /// Number of writes or checks that a deliberately faulty storage handles at once.
 const PART: usize = 100;
+/// Revision of a new storage. In a whole run, the earlier cases have used the low numbers.
+const FIRST_REVISION: u64 = 1_000_000;
 
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
 pub(crate) enum StoreFault {
@@ -58,6 +60,10 @@ pub(crate) enum StoreFault {
     ListsNoTop,
     /// Deliberate bug: a listing ends after it has read 2,000 keys.
     ScansFewKeys,
+    /// Deliberate bug: a listing reads 10,000 keys after its cursor, and folds them into names.
+    FoldsFewRows,
+    /// Deliberate bug: `_` in the prefix of a listing matches any character, as in SQL's `LIKE`.
+    MatchesPatterns,
     /// Deliberate bug: the service returns at most 5,000 names, and only a full page reports more.
     HasCappedService,
     /// Deliberate bug: a listing continues after `name0` when it skips the folder `name/`.
@@ -68,6 +74,8 @@ pub(crate) enum StoreFault {
     LosesNewestWrite,
     /// Deliberate bug: after its start, the service continues with the highest stored version.
     RecountsVersions,
+    /// Deliberate bug: versions begin again when the service starts.
+    RestartsVersions,
 }
 
 /// A storage in memory. Clones share the data.
@@ -79,7 +87,6 @@ pub(crate) struct Store {
     fault: Option<StoreFault>,
 }
 
-#[derive(Default)]
 struct State {
     entries: BTreeMap<String, Entry>,
     revision: u64,
@@ -87,7 +94,8 @@ struct State {
 
 impl Store {
     pub(crate) fn new(capabilities: Capabilities, fault: Option<StoreFault>) -> Self {
-        Self { state: Arc::default(), capabilities, own_key_checks: false, fault }
+        let state = State { entries: BTreeMap::new(), revision: FIRST_REVISION };
+        Self { state: Arc::new(Mutex::new(state)), capabilities, own_key_checks: false, fault }
     }
 
     /// Returns a storage that has neither batches nor checks, but can compare and swap one key.
@@ -155,6 +163,13 @@ impl Store {
     }
 }
 
+/// Returns the rest of a key that begins with a prefix. In a pattern, `_` matches any character.
+fn below<'k>(key: &'k str, prefix: &str, is_pattern: bool) -> Option<&'k str> {
+    let (start, rest) = key.split_at_checked(prefix.len())?;
+    let matches = || start.bytes().zip(prefix.bytes()).all(|(a, b)| a == b || b == b'_');
+    (start == prefix || is_pattern && matches()).then_some(rest)
+}
+
 fn number(version: &Version) -> u64 {
     version.as_bytes().try_into().map(u64::from_be_bytes).unwrap_or_default()
 }
@@ -178,7 +193,8 @@ impl Storage for Store {
     async fn list(&self, _op: Op, prefix: &str, after: &str, limit: usize) -> Result<Page> {
         key::check_prefix(prefix)?;
         let state = self.state.lock();
-        let names = state.entries.keys().filter_map(|key| key.strip_prefix(prefix));
+        let is_pattern = self.has(StoreFault::MatchesPatterns);
+        let names = state.entries.keys().filter_map(|key| below(key, prefix, is_pattern));
         let names = names.take(match self.fault {
             Some(StoreFault::ListsNoTop) if prefix.is_empty() => 0,
             Some(StoreFault::ScansFewKeys) if after.is_empty() => 2_000,
@@ -188,7 +204,9 @@ impl Storage for Store {
             Some((folder, _)) => format!("{folder}/"),
             None => rest.to_owned(),
         });
-        let mut names: BTreeSet<String> = names.filter(|name| name.as_str() > after).collect();
+        let rows = if self.has(StoreFault::FoldsFewRows) { 10_000 } else { usize::MAX };
+        let mut names: BTreeSet<String> =
+            names.filter(|name| name.as_str() > after).take(rows).collect();
         if self.has(StoreFault::SkipsNeighbours) {
             for folder in names.clone().iter().filter_map(|name| name.strip_suffix('/')) {
                 names.remove(&format!("{folder}0"));
@@ -264,6 +282,9 @@ impl Environment for Store {
         let mut state = self.state.lock();
         if self.has(StoreFault::KeepsNothing) {
             state.entries.clear();
+        }
+        if self.has(StoreFault::RestartsVersions) {
+            state.revision = 0;
         }
         if self.has(StoreFault::RecountsVersions) {
             let versions = state.entries.values().map(|entry| number(&entry.version));

@@ -23,7 +23,7 @@ fn the_list_has_the_cases_of_a_run() {
     };
 
     let all =
-        ["S01 ", "L11 ", "D06 ", "H01 ", "K01 ", "A01 ", "N04 ", "a prefix must end in a slash"];
+        ["S01 ", "L10 ", "D06 ", "H01 ", "K01 ", "A01 ", "N04 ", "a prefix must end in a slash"];
     projects.plugin("test -list").exits(0).prints(&all);
 
     let run = json("-volatile -only=S,V,K,A inmem");

@@ -4,14 +4,15 @@
 use std::time::Duration;
 
 use bytes::Bytes;
+use futures_util::future::join_all;
 use plugin_api::{Check, Op, Version, Write};
 use tokio::time::{Instant, sleep};
 
-use super::{ProxiedStorage, proxied, short_op, wait_until_usable};
+use super::{ProxiedStorage, SHORT_TIMEOUT, proxied, wait_until_usable};
 use crate::{
     Direction, Proxy, Random,
     case::{Verdict, equal, fail, needs_fault, refused_check, skip, task_result},
-    storage::{Context, Suite, op, read},
+    storage::{Context, LATE_WRITE_TIME, Suite, op, read},
 };
 
 /// Number of bytes at the end of a message that the proxy may hold back.
@@ -23,6 +24,26 @@ const DEADLINE: Duration = Duration::from_millis(500);
 /// Time that a test waits for a sent message to reach the proxy, or for a repeated write to take
 /// effect.
 const SETTLE_TIME: Duration = Duration::from_millis(30);
+/// Number of attempts to lose the answer to one kind of write.
+const ATTEMPTS: usize = 8;
+/// Reason to skip `F10`.
+const NOTHING_LOST: &str = "no answer could be lost; run the suite closer to the service";
+
+/// A write whose answer the proxy holds back.
+#[derive(Clone, Copy)]
+struct Loss {
+    is_deletion: bool,
+    is_checked: bool,
+    /// Whether the connection stays open until the deadline. Otherwise, the proxy closes it.
+    is_silent: bool,
+    timeout: Duration,
+}
+
+/// A key whose value has replaced that of a write with a lost answer.
+struct Replaced {
+    key: String,
+    version: Version,
+}
 
 pub(super) async fn run(suite: &mut Suite<'_>) {
     suite
@@ -45,13 +66,61 @@ fn hold_end(proxy: &Proxy, direction: Direction, previous: usize, random: &mut R
 }
 
 async fn lost_answers(cx: &Context<'_>) -> Verdict {
+    let first = proxied(cx).await?;
+    let mut random = cx.random();
+    let mut replaced = Vec::new();
+
+    for round in 0..cx.sized(12, 60) {
+        let is_silent = round % 6 == 5;
+        let loss = Loss {
+            is_deletion: matches!(round % 6, 2 | 3),
+            // A storage that repeats a write with a check reports a conflict with itself.
+            is_checked: cx.caps.checks && round.is_multiple_of(2),
+            is_silent,
+            timeout: if is_silent { DEADLINE } else { SHORT_TIMEOUT },
+        };
+        replaced.extend(lose_answer(cx, &first, &round.to_string(), loss, &mut random).await?);
+    }
+    if replaced.is_empty() {
+        return skip(NOTHING_LOST);
+    }
+    needs_fault(&first.proxy)?;
+
+    if !cx.is_quick() {
+        // A storage may send a write again after some seconds, during its call or after it.
+        let kinds = [(false, false), (true, false), (false, true)];
+        let patient = join_all(kinds.map(|(deletes, silent)| lose_slowly(cx, deletes, silent)));
+        let (patient, ()) = tokio::join!(patient, sleep(LATE_WRITE_TIME));
+
+        for replaced in &replaced {
+            replaced.ensure_unchanged(cx).await?;
+        }
+        patient.into_iter().collect::<Verdict>()?;
+    }
+    Ok(())
+}
+
+/// Loses the answer to a write with a distant deadline, on an instance of its own.
+async fn lose_slowly(cx: &Context<'_>, is_deletion: bool, is_silent: bool) -> Verdict {
     let proxied = proxied(cx).await?;
     let mut random = cx.random();
-    let mut lost = 0;
-    for round in 0..cx.sized(12, 200) {
-        lost += usize::from(lose_answer(cx, &proxied, round, &mut random).await?);
+    let loss = Loss { is_deletion, is_checked: false, is_silent, timeout: LATE_WRITE_TIME };
+
+    for attempt in 0..ATTEMPTS {
+        let name = format!("{}{}{attempt}s", u8::from(is_deletion), u8::from(is_silent));
+        if lose_answer(cx, &proxied, &name, loss, &mut random).await?.is_some() {
+            return Ok(());
+        }
     }
-    if lost == 0 { skip("no answer could be lost") } else { needs_fault(&proxied.proxy) }
+    skip(NOTHING_LOST)
+}
+
+impl Replaced {
+    async fn ensure_unchanged(&self, cx: &Context<'_>) -> Verdict {
+        let found = cx.storage.get(op(), &self.key).await?.map(|it| (it.value, it.version));
+        let want = Some((Bytes::from("next"), self.version));
+        equal("the value after that of the lost answer", found, want)
+    }
 }
 
 /// Makes the proxy hold back the end of the answer to `write`. Returns the current version of the
@@ -83,26 +152,26 @@ async fn hold_answer(
 }
 
 /// Makes the proxy lose the answer to a storage write, and replaces the value before the storage
-/// notices. Returns `false` if the write did not happen while its answer was held back.
+/// notices. Returns `None` if the write did not happen while its answer was held back.
 async fn lose_answer(
     cx: &Context<'_>,
     proxied: &ProxiedStorage<'_>,
-    round: usize,
+    name: &str,
+    loss: Loss,
     random: &mut Random,
-) -> Verdict<bool> {
+) -> Verdict<Option<Replaced>> {
     let ProxiedStorage { proxy, storage, .. } = proxied;
-    let key = cx.key(&format!("lost/{round}"));
-    let (write, lost) = match round % 6 {
-        2 | 3 => (Write::Delete(key.clone()), None),
-        _ => (Write::Put(key.clone(), Bytes::from("lost")), Some(Bytes::from("lost"))),
+    let Loss { is_deletion, is_checked, is_silent, timeout } = loss;
+    let key = cx.key(&format!("lost/{name}"));
+    let (write, lost) = if is_deletion {
+        (Write::Delete(key.clone()), None)
+    } else {
+        (Write::Put(key.clone(), Bytes::from("lost")), Some(Bytes::from("lost")))
     };
     let version = hold_answer(proxied, &write, random).await?;
 
-    // A storage that repeats a write with a check reports a conflict with itself.
-    let is_checked = cx.caps.checks && round.is_multiple_of(2);
     let checks = if is_checked { vec![Check::VersionIs(key.clone(), version)] } else { vec![] };
-    let is_silent = round % 6 == 5;
-    let call_op = if is_silent { Op::within(DEADLINE) } else { short_op() };
+    let call_op = Op::within(timeout);
     let writer = storage.clone();
     let writes = [write];
     let call = tokio::spawn(async move { Ok(writer.apply(call_op, &checks, &writes).await) });
@@ -114,7 +183,7 @@ async fn lose_answer(
     if call.is_finished() || read(&cx.storage, &key).await? != lost {
         proxy.pass();
         task_result(call.await)?.ok();
-        return Ok(false);
+        return Ok(None);
     }
 
     let next = cx.storage.put(op(), &key, Bytes::from("next")).await?;
@@ -137,9 +206,10 @@ async fn lose_answer(
             error.kind
         ));
     }
-    let found = cx.storage.get(op(), &key).await?.map(|entry| (entry.value, entry.version));
-    equal("the value after that of the lost answer", found, Some((Bytes::from("next"), next)))?;
-    Ok(true)
+
+    let replaced = Replaced { key, version: next };
+    replaced.ensure_unchanged(cx).await?;
+    Ok(Some(replaced))
 }
 
 /// Delays a write in the network until a key that it checks was replaced and the data was read.

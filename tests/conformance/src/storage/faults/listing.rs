@@ -7,11 +7,7 @@ use crate::{
     Direction,
     case::{Verdict, ensure, needs_fault},
     http_errors,
-    storage::{
-        Context, Suite,
-        list::{empty_folder, fill_folder},
-        op,
-    },
+    storage::{Context, Suite, list::fill_folder, op},
 };
 
 /// Number of names in the folder. Many services and drivers fetch 100 or 1,000 at a time.
@@ -52,6 +48,5 @@ async fn cut(cx: &Context<'_>) -> Verdict {
         list(http_errors::op()).await?;
         proxy.pass();
     }
-    empty_folder(cx, "m/", &names).await?;
     needs_fault(&proxy)
 }

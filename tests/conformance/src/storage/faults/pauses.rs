@@ -8,7 +8,7 @@ use plugin_api::{Check, Entry, ErrorKind, Op, Result, Write};
 use tokio::time::{Instant, sleep, timeout};
 
 use super::{
-    ProxiedStorage, SHORT_TIMEOUT, ensure_all_or_nothing, pair, proxied, short_op,
+    ProxiedStorage, SHORT_TIMEOUT, ensure_all_or_nothing, pair, proxied, replacements, short_op,
     wait_until_usable,
 };
 use crate::{
@@ -17,21 +17,19 @@ use crate::{
 };
 
 /// Maximum number of commands of one call before which a case pauses.
-const COMMANDS_MAX: usize = 32;
+pub(super) const COMMANDS_MAX: usize = 32;
 /// Time for which another client may wait for a paused call.
 const PATIENCE: Duration = Duration::from_millis(500);
 /// Time after which a call is not paused again, because the storage may have a timeout of its own.
 const PAUSES_TIME_MAX: Duration = Duration::from_secs(3);
 /// Timeout of a write that a case pauses until its deadline.
 const DEADLINE: Duration = Duration::from_millis(300);
-/// Maximum size of a tested value in bytes, whatever the storage declares.
-const VALUE_BYTES_MAX: usize = 16 << 20;
 
 pub(super) async fn run(suite: &mut Suite<'_>) {
     suite.case("F12", "checks hold although a call pauses between its commands", checks).await;
-    suite.case("F13", "a value keeps its version although a call pauses", versions).await;
+    suite.case("F13", "reads and writes of a key are atomic although they pause", versions).await;
     suite.case("F14", "the largest batch is atomic although the call pauses", visibility).await;
-    suite.case("F15", "a cut or a timeout between commands leaves no partial batch", cuts).await;
+    suite.case("F15", "a cut or a timeout between commands leaves no partial write", cuts).await;
 }
 
 /// A kind of batch that checks the key `claim`.
@@ -149,11 +147,24 @@ fn ensure_written(found: Option<Entry>, written: [&Entry; 2], passed: usize) -> 
 
 async fn versions(cx: &Context<'_>) -> Verdict {
     let proxied = proxied(cx).await?;
+    let values = cx.values();
+    let [max, half] = [values.max, values.half()];
+
+    // A slow storage must get the time for its calls during a pause.
+    let start = Instant::now();
+    put(cx, &cx.key("timed"), values.numbered(0, cx.pick(1, max))).await?;
+    let patience = PATIENCE + 4 * start.elapsed();
+
     // A storage may keep a large value in several parts.
-    for size in [1, cx.caps.max_value_bytes.min(VALUE_BYTES_MAX)] {
-        let values = [b'1', b'2', b'3'].map(|byte| Bytes::from(vec![byte; size]));
-        paused_reads(cx, &proxied, &values).await?;
-        paused_writes(cx, &proxied, &values).await?;
+    let lengths = [[8; 3], [max; 3], [max, 8, half], [8, half, max]];
+    for [first, other, late] in lengths.into_iter().take(cx.pick(2, 4)) {
+        let written = [(1, first), (2, other), (3, late)].map(|(n, size)| values.numbered(n, size));
+        paused_reads(cx, &proxied, &written, patience).await?;
+        paused_writes(cx, &proxied, &written, patience).await?;
+    }
+
+    if !cx.is_quick() {
+        replacements::crossed_writes(cx, &proxied, &values, patience).await?;
     }
     needs_fault(&proxied.proxy)
 }
@@ -162,12 +173,13 @@ async fn paused_reads(
     cx: &Context<'_>,
     ProxiedStorage { proxy, storage, .. }: &ProxiedStorage<'_>,
     [first, other, _]: &[Bytes; 3],
+    patience: Duration,
 ) -> Verdict {
     let key = cx.key("read");
     for passed in 0..COMMANDS_MAX {
         let first = put(cx, &key, first.clone()).await?;
         let replace = put(cx, &key, other.clone());
-        let interrupted = proxy.interrupt(passed, PATIENCE, storage.get(op(), &key), replace);
+        let interrupted = proxy.interrupt(passed, patience, storage.get(op(), &key), replace);
         let (found, Some(other)) = interrupted.await else { break };
 
         let other = other?;
@@ -182,13 +194,14 @@ async fn paused_writes(
     cx: &Context<'_>,
     ProxiedStorage { proxy, storage, .. }: &ProxiedStorage<'_>,
     [first, other, late]: &[Bytes; 3],
+    patience: Duration,
 ) -> Verdict {
     let key = cx.key("written");
     for passed in 0..COMMANDS_MAX {
         let first = put(cx, &key, first.clone()).await?;
         let replace = async { (cx.entry("written").await, put(cx, &key, other.clone()).await) };
         let call = storage.put(op(), &key, late.clone());
-        let (version, meanwhile) = proxy.interrupt(passed, PATIENCE, call, replace).await;
+        let (version, meanwhile) = proxy.interrupt(passed, patience, call, replace).await;
         let Some((seen, other)) = meanwhile else { break };
 
         // A storage with optimistic transactions may refuse one of two concurrent writes.
@@ -239,7 +252,8 @@ async fn visibility(cx: &Context<'_>) -> Verdict {
 }
 
 async fn cuts(cx: &Context<'_>) -> Verdict {
-    let ProxiedStorage { proxy, storage, .. } = proxied(cx).await?;
+    let proxied = proxied(cx).await?;
+    let ProxiedStorage { proxy, storage, .. } = &proxied;
     let mut round = 0;
     for (fault, deadline) in [("cut", SHORT_TIMEOUT), ("timeout", DEADLINE)] {
         for passed in 0..COMMANDS_MAX {
@@ -249,7 +263,7 @@ async fn cuts(cx: &Context<'_>) -> Verdict {
             let cause =
                 async { if fault == "cut" { proxy.reset() } else { sleep(DEADLINE).await } };
             let (result, caused) = proxy.interrupt(passed, SHORT_TIMEOUT, call, cause).await;
-            wait_until_usable(cx, &storage).await?;
+            wait_until_usable(cx, storage).await?;
 
             // The next write must not commit what the interrupted one has left on its connection.
             let _ = storage.put(short_op(), &cx.key("next"), Bytes::from("v")).await;
@@ -261,5 +275,9 @@ async fn cuts(cx: &Context<'_>) -> Verdict {
             }
         }
     }
-    needs_fault(&proxy)
+
+    if !cx.is_quick() {
+        replacements::cut_writes(cx, &proxied).await?;
+    }
+    needs_fault(proxy)
 }
