@@ -15,9 +15,7 @@ use std::{
 use async_trait::async_trait;
 use bytes::Bytes;
 use conformance::{Canaries, Environment, Network, ProcessState, ha_lock, loaded, seal, storage};
-use plugin_api::{
-    Capabilities, Error, ErrorKind, HaLock, Op, Opened, Result, Seal, Secret, Storage, Write,
-};
+use plugin_api::{Error, ErrorKind, HaLock, Op, Opened, Result, Seal, Secret, Storage, Write};
 use plugin_host::{HostVersion, SandboxGrant};
 
 use crate::{
@@ -270,10 +268,6 @@ impl Environment for Factory {
 impl storage::Factory for Factory {
     async fn open(&self) -> Result<Arc<dyn Storage>> {
         required("storage", self.opened().await?.storage)
-    }
-
-    fn is_fenced(&self, declared: Capabilities) -> bool {
-        !::storage::needs_write_gate(::storage::used_by_new_cluster(declared))
     }
 
     async fn second(&self) -> Result<Option<Arc<dyn Storage>>> {

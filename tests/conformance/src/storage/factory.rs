@@ -3,7 +3,7 @@
 use std::{sync::Arc, time::Duration};
 
 use async_trait::async_trait;
-use plugin_api::{Capabilities, Result, Storage, Write};
+use plugin_api::{Result, Storage, Write};
 
 use crate::{Environment, Network};
 
@@ -18,12 +18,6 @@ pub(super) const HEALTH_DELAY_MAX: Duration = Duration::from_secs(30);
 pub trait Factory: Send + Sync {
     /// Opens the storage under test.
     async fn open(&self) -> Result<Arc<dyn Storage>>;
-
-    /// Reports whether the server fences the late writes of a storage with these capabilities.
-    /// `plugin test` also knows which batches are too small for that.
-    fn is_fenced(&self, declared: Capabilities) -> bool {
-        declared.atomic_batch() && declared.checks
-    }
 
     /// Opens a second storage instance. Returns `None` if only one can be open.
     async fn second(&self) -> Result<Option<Arc<dyn Storage>>> {

@@ -41,6 +41,9 @@ pub(super) async fn begin(suite: &mut Suite<'_>) -> Option<Begun> {
         // The other cases reopen the storage, which must keep its data then.
         let storage = setup.reopen(storage).await?;
 
+        // An interrupted run with the same seed may have left its data.
+        bulk::clean(&*storage, &prefix).await?;
+
         let setup = Setup { prefix: prefix.clone(), ..setup };
         let mut workload = Workload::new(&setup);
         let verdict = write_and_wait(&mut workload, &*storage).await;

@@ -70,7 +70,7 @@ pub(super) async fn run(suite: &mut Suite<'_>) {
 
 async fn late_writes(cx: &Context<'_>) -> Verdict {
     // Without batches and checks, every write of the server depends on this rule.
-    if cx.is_quick() && cx.factory.is_fenced(cx.caps) {
+    if cx.is_quick() && cx.caps.atomic_batch() && cx.caps.checks {
         return skip(NEEDS_FULL_RUN);
     }
 
