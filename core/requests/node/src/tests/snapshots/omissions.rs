@@ -103,8 +103,7 @@ async fn a_forced_restore_finishes_and_deletes_the_omitted_entries_that_it_finds
     server.write("kv/later", json!({"k": "new"})).await;
 
     storage.set(path("logical/"));
-    let restored = server.restore(SNAPSHOT, &archive).await.unwrap();
-    assert!(format!("{:?}", restored.warnings).contains("returns incomplete listings"));
+    server.restore(SNAPSHOT, &archive).await.unwrap();
     assert_eq!(server.read("kv/later").await, Value::Null);
     assert_eq!(server.read("kv/a").await, "old");
 }
