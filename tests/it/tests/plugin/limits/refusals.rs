@@ -31,7 +31,7 @@ async fn the_suite_and_an_initialization_refuse_the_same_limits() {
         (limits(KEY, VALUE - 1, WRITES, BYTES), "max_value_bytes of 65535, but the server needs"),
         (limits(KEY, VALUE, 2, KEY + VALUE - 1), "max_batch_bytes of 65790, but the server needs"),
     ] {
-        test(low.clone()).exits(1).prints(&["S12", problem]);
+        test(low.clone()).exits(2).prints(&["S12", problem]);
 
         let server = start(&file, low.clone()).await;
         let error = server.client(None).init(&InitRequest::shamir(1, 1)).await.err().unwrap();
