@@ -39,8 +39,6 @@ mod tests;
 const SHARDS_MAX: usize = 64;
 /// Minimum number of entries of a shard of the storage cache.
 const SHARD_ENTRIES_MIN: usize = 64;
-/// Folder of the namespaces. The layout of the storage repeats below `namespaces/<uuid>/`.
-const NAMESPACES: &str = "namespaces/";
 /// Prefixes that are never excluded. Each request to a namespace reads its record, name or ID, and
 /// each login the record of its auth method.
 const ALWAYS_CACHED: [&str; 2] = ["core/namespace", "core/auth/"];
@@ -199,8 +197,7 @@ impl Cache {
     /// Reports whether the cache may keep a key. The prefixes apply to the part of the key within
     /// its namespace.
     fn is_cacheable(&self, key: &str) -> bool {
-        let below = key.strip_prefix(NAMESPACES).and_then(|rest| rest.split_once('/'));
-        let key = below.map_or(key, |(_uuid, key)| key);
+        let (_, key) = crate::ownership::split_namespace(key);
         ALWAYS_CACHED.iter().any(|it| key.starts_with(it))
             || !self.excluded.iter().any(|it| key.starts_with(it))
     }

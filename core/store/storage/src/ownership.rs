@@ -22,6 +22,8 @@ pub const HEARTBEAT_KEY: &str = "core/in-use";
 pub const SINGLE_WRITES_KEY: &str = "core/check-single-writes";
 /// The entries that decide which node may write, and how.
 pub const LOCK_ENTRIES: [&str; 3] = [LOCK_KEY, WRITER_KEY, SINGLE_WRITES_KEY];
+/// Folder of the namespaces. The layout of the storage repeats below `namespaces/<uuid>/`.
+pub(crate) const NAMESPACES: &str = "namespaces/";
 /// The top-level folders in which the server stores its data.
 pub const OWN_PREFIXES: [&str; 7] =
     ["audit/", "auth/", "core/", "local/", "logical/", "namespaces/", "sys/"];
@@ -50,6 +52,12 @@ pub struct Foreign {
     strays: BTreeSet<String>,
     /// Folder of another cluster below [`OWN_PREFIXES`], whose entries count as this cluster's.
     pub(crate) overlap: Option<String>,
+}
+
+/// Splits a path into the folder of its namespace, which is empty for the root, and the rest.
+pub(crate) fn split_namespace(path: &str) -> (&str, &str) {
+    let below = path.strip_prefix(NAMESPACES).and_then(|rest| rest.split_once('/'));
+    path.split_at(below.map_or(0, |(_uuid, inner)| path.len() - inner.len()))
 }
 
 /// Reports whether a key or a folder is below one of the [`OWN_PREFIXES`].

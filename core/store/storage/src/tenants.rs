@@ -7,7 +7,7 @@
 use fair::Tenant;
 use plugin_api::{Capabilities, Write};
 
-use crate::GroupMember;
+use crate::{GroupMember, ownership::split_namespace};
 
 /// The kind of a call. Each kind has its own queue, so a revocation does not wait behind all token
 /// lookups or logins.
@@ -21,8 +21,7 @@ pub(crate) enum Access {
 
 /// Returns the tenant of a call with this key or prefix.
 pub(crate) fn of_key(key: &str, access: Access) -> Tenant {
-    let below = key.strip_prefix("namespaces/").and_then(|rest| rest.split_once('/'));
-    let (namespace, key) = below.unwrap_or(("", key));
+    let (namespace, key) = split_namespace(key);
 
     let mut folders = key.split_inclusive('/').filter(|name| name.ends_with('/'));
     // The local data of a mount is stored below `local/`, and has the same tenant as its other

@@ -9,10 +9,10 @@ use std::collections::BTreeSet;
 use plugin_api::{Result, Storage};
 
 use super::Listing;
-use crate::list_patiently;
-
-/// Folder of the namespaces. The layout of the storage repeats below `namespaces/<uuid>/`.
-const NAMESPACES: &str = "namespaces/";
+use crate::{
+    list_patiently,
+    ownership::{NAMESPACES, split_namespace},
+};
 
 /// Keys and folders that each namespace may have. A missing one costs a call in each namespace.
 const IN_EACH_NAMESPACE: [&str; 6] =
@@ -73,13 +73,6 @@ pub(super) fn paths_below(folder: &str) -> impl Iterator<Item = &'static str> {
     let in_root = IN_ROOT.into_iter().filter(move |_| namespace.is_empty());
     let paths = IN_EACH_NAMESPACE.into_iter().chain(in_root);
     paths.filter_map(move |path| path.strip_prefix(inner)).filter(|rest| !rest.is_empty())
-}
-
-/// Splits a path into the folder of its namespace, which is empty for the root, and the rest.
-fn split_namespace(path: &str) -> (&str, &str) {
-    let inner = path.strip_prefix(NAMESPACES).and_then(|rest| rest.split_once('/'));
-    let inner = inner.map_or(path, |(_uuid, inner)| inner);
-    (path.strip_suffix(inner).unwrap_or_default(), inner)
 }
 
 /// Returns the names in `folder` without a final `/`, for at least the range of another page.

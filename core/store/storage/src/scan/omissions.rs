@@ -76,7 +76,7 @@ impl Reader {
         }
 
         // The layer `Limits` checks the end of a page that has many names itself.
-        let has_folders = page.keys.iter().any(|name| name.ends_with('/'));
+        let has_folders = page.keys.iter().chain([&listing.after]).any(|name| name.ends_with('/'));
         if let Some(end) = end {
             items.push(Waiting::Folder { prefix: listing.folder.clone(), after: end.clone() });
         } else if has_folders || self.has_started_in(&listing.folder) {

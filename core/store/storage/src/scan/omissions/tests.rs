@@ -129,6 +129,18 @@ async fn a_scan_fails_if_a_large_subtree_hides_unknown_names() {
 }
 
 #[tokio::test]
+async fn a_scan_fails_if_a_page_ends_at_the_subtree_that_hides_the_next_page() {
+    let before = (1..PAGE_NAMES).map(|number| format!("sys/z/a{number}"));
+    let subtree = (0..2 * PAGE_NAMES).map(|number| format!("sys/z/b/{number}"));
+    let storage =
+        storage_with(&before.chain(subtree).chain(["sys/z/c".to_owned()]).collect()).await;
+    storage.set(Omission::AfterRowsFromCursor(2 * PAGE_NAMES));
+
+    let error = keys_of(KeyScan::new(storage, 1)).await.unwrap_err();
+    assert!(error.message.contains("listing of \"sys/z/\" omits \"c\""), "{error}");
+}
+
+#[tokio::test]
 async fn a_scan_that_continues_another_one_notices_a_cut_before_its_start() {
     let storage = storage_with(&with_large("sys/z/")).await;
     storage.set(Omission::AfterRows(500));
