@@ -80,7 +80,7 @@ pub(super) async fn run(setup: &Setup<'_>, storage: Arc<dyn Storage>) -> Verdict
 /// Returns the names of all keys, relative to the prefix of the case.
 fn tree(setup: &Setup<'_>) -> BTreeSet<String> {
     let mut names: BTreeSet<String> = SIBLINGS.map(str::to_owned).into();
-    for number in 0..setup.pick(2_400, 40_000) {
+    for number in 0..setup.pick(2_400, 40_000_usize) {
         names.insert(format!("{FLAT}entry-{number:06}"));
 
         // These names sort differently with and without the slash of a folder.
