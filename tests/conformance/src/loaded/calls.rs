@@ -28,7 +28,8 @@ const TTL: Duration = Duration::from_secs(5);
 pub(super) async fn many(opened: &Opened, prefix: &str, class: Class) -> Verdict {
     let rounds = match class {
         Class::Quick => 10,
-        Class::Full => 1_000,
+        // The default class must not make hundreds of thousands of calls to a paid service.
+        Class::Full => 40,
         Class::Soak => 1_000_000 / THREADS,
     };
 
