@@ -17,7 +17,7 @@ use crate::{
     case::{Verdict, ensure, equal, task_result},
     environment::Outage,
     recovery::until_stable,
-    storage::{Context, Suite, model::workload::Workload, read, versions::write_values},
+    storage::{Context, Suite, model::workload::Workload, op, read, versions::write_values},
 };
 
 /// Number of values that one key gets before the first outage, and after each. The last one is deleted.
@@ -28,6 +28,8 @@ const SHORT_TIMEOUT: Duration = Duration::from_secs(10);
 const HEAD_START: usize = 5;
 /// Growth of the writer's pause with each batch. It limits the data if the outage begins late.
 const PAUSE_GROWTH: Duration = Duration::from_micros(100);
+/// Pause between the reads during an outage.
+const READ_PAUSE: Duration = Duration::from_millis(20);
 
 pub(super) async fn run(suite: &mut Suite<'_>) {
     let restart = async |cx: &Context<'_>| survives(cx, Outage::Restart).await;
@@ -57,8 +59,48 @@ async fn survives(cx: &Context<'_>, outage: Outage) -> Verdict {
         write_values(cx, &cx.storage, VALUES, &mut versions).await?;
     }
 
+    if !cx.is_quick() {
+        during_reads(cx, outage).await?;
+    }
     during_writes(cx, outage).await?;
     workload.compare(&*cx.storage, &format!("after the {outage} during writes")).await
+}
+
+/// A service that stops or starts has responses of its own, such as "still loading". A read may fail
+/// then, but it must not take them for missing data.
+async fn during_reads(cx: &Context<'_>, outage: Outage) -> Verdict {
+    let folder = cx.key("read/");
+    cx.storage.put(op(), &format!("{folder}k"), Bytes::from("v")).await?;
+
+    let is_over = Arc::new(AtomicBool::new(false));
+    let reader = tokio::spawn(watch_key(cx.storage.clone(), folder, is_over.clone()));
+    let recovered = async {
+        outage.cause(cx.factory.environment()).await?;
+        until_stable(async || cx.get("probe").await).await
+    };
+    let recovered = recovered.await;
+
+    is_over.store(true, SeqCst);
+    task_result(reader.await).and(recovered)
+}
+
+/// Reads and lists the key `k` of a folder until the outage is over. Fails if a call misses it.
+async fn watch_key(storage: Arc<dyn Storage>, folder: String, is_over: Arc<AtomicBool>) -> Verdict {
+    let key = format!("{folder}k");
+    while !is_over.load(SeqCst) {
+        let op = Op::within(SHORT_TIMEOUT);
+        let (entry, page) = tokio::join!(storage.get(op, &key), storage.list(op, &folder, "", 0));
+
+        if let Ok(entry) = entry {
+            let value = entry.map(|entry| entry.value);
+            equal("a read while the service stops or starts", value, Some(Bytes::from("v")))?;
+        }
+        if let Ok(page) = page {
+            equal("a listing while the service stops or starts", page.keys, vec!["k".to_owned()])?;
+        }
+        sleep(READ_PAUSE).await;
+    }
+    Ok(())
 }
 
 async fn during_writes(cx: &Context<'_>, outage: Outage) -> Verdict {

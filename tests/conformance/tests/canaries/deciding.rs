@@ -251,6 +251,7 @@ async fn late_writes_and_answers_are_found() {
         check(Flaw::ResendsFailedWrites, "F23", "was sent after its call had ended"),
         check(Flaw::ResendsDuringCall, "F10", "after that of the lost answer"),
         check(Flaw::ResendsDeletions, "D07", "without calls: got no value"),
+        check_store(StoreFault::IsEmptyWhileLoading, "D05", "while the service stops or starts"),
         check(Flaw::KeepsLateAnswers, "F16", "a read after one that timed out"),
     );
 }

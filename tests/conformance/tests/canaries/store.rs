@@ -76,6 +76,8 @@ pub(crate) enum StoreFault {
     RecountsVersions,
     /// Deliberate bug: versions begin again when the service starts.
     RestartsVersions,
+    /// Deliberate bug: reads find nothing while the service loads its data.
+    IsEmptyWhileLoading,
 }
 
 /// A storage in memory. Clones share the data.
@@ -279,6 +281,12 @@ impl Factory for Store {
 #[async_trait]
 impl Environment for Store {
     async fn restart(&self) -> Result<bool> {
+        if self.has(StoreFault::IsEmptyWhileLoading) {
+            let mut loading = std::mem::take(&mut self.state.lock().entries);
+            sleep(Duration::from_secs(1)).await;
+            self.state.lock().entries.append(&mut loading);
+        }
+
         let mut state = self.state.lock();
         if self.has(StoreFault::KeepsNothing) {
             state.entries.clear();
