@@ -81,7 +81,7 @@ impl ConsulStorage {
 
     fn write_operation(&self, write: &Write) -> Operation {
         match write {
-            Write::Put(key, value) => Operation::set(self.consul_key(key), value),
+            Write::Put(key, value) => Operation::replace(self.consul_key(key), value),
             Write::Delete(key) => Operation::delete(self.consul_key(key)),
         }
     }

@@ -3,7 +3,10 @@
 //! Reads use transactions too, because those have their keys in the body. Consul refuses some
 //! characters in a URL.
 
-use std::collections::BTreeMap;
+use std::{
+    collections::BTreeMap,
+    hash::{BuildHasher, RandomState},
+};
 
 use base64::{Engine, engine::general_purpose::STANDARD};
 use plugin_api::{Error, ErrorKind, Op, Result};
@@ -26,6 +29,8 @@ pub(crate) struct Operation {
     value: Option<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
     index: Option<u64>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    flags: Option<u32>,
 }
 
 /// An operation with its namespace and partition. A transaction ignores those in its URL.
@@ -87,11 +92,20 @@ impl State {
 
 impl Operation {
     fn new(verb: &'static str, key: String) -> Self {
-        Self { verb, key, value: None, index: None }
+        Self { verb, key, value: None, index: None, flags: None }
     }
 
     pub(crate) fn set(key: String, value: &[u8]) -> Self {
         Self { value: Some(STANDARD.encode(value)), ..Self::new("set", key) }
+    }
+
+    /// Works like [`set`](Self::set), but always gives the key the index that [`commit`] returns.
+    ///
+    /// Consul skips a write that changes nothing, and Consul 1.7 still responds with a new index. So
+    /// the entry gets random flags.
+    pub(crate) fn replace(key: String, value: &[u8]) -> Self {
+        let flags = RandomState::new().hash_one(()) as u32;
+        Self { flags: Some(flags), ..Self::set(key, value) }
     }
 
     pub(crate) fn delete(key: String) -> Self {

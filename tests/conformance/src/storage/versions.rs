@@ -29,7 +29,8 @@ impl Context<'_> {
 }
 
 async fn returned(cx: &Context<'_>) -> Verdict {
-    for value in ["1", "2", "", "1"] {
+    // A service may skip a write that changes nothing.
+    for value in ["1", "1", "2", "", "1"] {
         let version = cx.put("k", value).await?;
         cx.has_version("k", version).await?;
     }
