@@ -13,6 +13,9 @@ const SPECIAL_BYTES: [u8; 6] = [0, 1, b'\n', b' ', 0x80, 0xff];
 /// Plaintext lengths that a seal may refuse, in bytes. An RSA key encrypts less than its own length.
 const LONG_SIZES: [usize; 3] = [1024, 4096, 1 << 20];
 
+/// Number of concurrent calls in `K09`.
+const CALLS: usize = 100;
+
 pub(super) async fn run(suite: &mut Suite<'_>) {
     suite.case("K01", "unwrap returns the wrapped secret, from 1 to 64 bytes", sizes).await;
     suite.case("K02", "wrapping a secret twice uses different nonces", differ).await;
@@ -200,8 +203,16 @@ async fn golden(cx: &Context<'_>) -> Verdict {
 }
 
 async fn parallel(cx: &Context<'_>) -> Verdict {
+    // More calls at once would only test the rate limit of the service.
+    for round in 0..cx.class.sized(1, 10) {
+        parallel_round(cx, round * CALLS).await?;
+    }
+    Ok(())
+}
+
+async fn parallel_round(cx: &Context<'_>, first: usize) -> Verdict {
     let mut tasks = JoinSet::new();
-    for n in 0..cx.class.sized(100, 2_000) {
+    for n in first..first + CALLS {
         let seal = cx.seal.clone();
         tasks.spawn(async move {
             let secret = format!("secret number {n}");
