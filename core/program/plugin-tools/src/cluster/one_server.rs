@@ -25,6 +25,8 @@ mod contents;
 pub(crate) const CASE: ListedCase =
     ListedCase { id: "R01", title: "a real server keeps its data through a kill and a restore" };
 
+/// The only reason to skip the case that flags can remove.
+pub(crate) const TOO_QUICK: &str = "a quick run starts no server; add -class=full, or -only=R";
 /// Size of a large secret, unless the storage has lower limits.
 const LARGE_BYTES_MAX: usize = 512 << 10;
 
@@ -58,8 +60,7 @@ impl OneServer {
         let large_bytes = limits.fold(LARGE_BYTES_MAX, usize::min);
 
         if options.class == Class::Quick && options.only.is_empty() {
-            let reason = "a quick run starts no server; add -class=full, or -only=R";
-            return Some(Self { plan: Err(Error::new(reason)), large_bytes });
+            return Some(Self { plan: Err(Error::new(TOO_QUICK)), large_bytes });
         }
 
         let plan = async {

@@ -5,11 +5,12 @@
 
 use std::{env, path::Path};
 
-use conformance::Class;
+use conformance::{CaseOutcome, Class};
 
 use super::{Run, Use};
 use crate::{
-    restart::Restart, subject::Target, test_command::shell_word, test_options::TestOptions,
+    cluster::one_server, restart::Restart, subject::Target, test_command::shell_word,
+    test_options::TestOptions,
 };
 
 /// The command with which the author has started a run.
@@ -25,6 +26,13 @@ struct Words(Vec<String>);
 pub(super) fn advice(run: &Run<'_>, wanted: Use) -> String {
     let TestOptions { address_setting, start_command, .. } = run.invocation.options;
     let mut text = format!("\n  To decide, run: {}", deciding_command(run, wanted));
+
+    let server = run.report.cases.iter().find(|case| case.id == one_server::CASE.id);
+    if let Some(CaseOutcome::Skip(reason)) = server.map(|case| &case.outcome)
+        && reason != one_server::TOO_QUICK
+    {
+        text += "\n  First change the storage or -config, as the line of R01 says.";
+    }
 
     // The grants of a component show whether it has a service.
     let is_assumed = run.facts.has_service && run.report.subject.loader != "wasm";

@@ -6,7 +6,7 @@ use conformance::{Case, CaseOutcome, Class, Lack, Options, Report};
 use plugin_api::Capabilities;
 
 use super::{Facts, Invocation, of};
-use crate::{subject::Target, test_options::TestOptions};
+use crate::{cluster::one_server::TOO_QUICK, subject::Target, test_options::TestOptions};
 
 const SERVICE: Facts =
     Facts { has_service: true, is_local: false, lacks_kill: false, uses_https: false };
@@ -203,4 +203,14 @@ async fn the_deciding_command_adds_what_is_missing_and_repeats_no_password() {
     let one_node = format!(" plugin test {flags} {end}");
     let cluster = format!(r#" plugin test -config="${{CONFIG:?}}" {flags} -cluster {end}"#);
     assert_has(&verdict(&report, SERVICE, &options), &[&one_node, &cluster]);
+}
+
+#[tokio::test]
+async fn the_advice_says_if_no_flag_can_start_the_server() {
+    let report = report("storage", STORAGE).await;
+    for (reason, needs_change) in [("the storage has data", true), (TOO_QUICK, false)] {
+        let skipped = with(&report, "R01", CaseOutcome::Skip(reason.into()));
+        let text = verdict(&skipped, SERVICE, &TestOptions::default());
+        assert_eq!(text.contains("First change the storage"), needs_change, "{text}");
+    }
 }
