@@ -200,8 +200,10 @@ impl Restore {
         let prefix = format!("{prefix}-unverified");
         let write = |file| present.save_readable(file);
         if let Ok(rest) = folders.save(&prefix, Timestamp::now(), room, write).await {
-            problem +=
-                &format!("; an unverified copy of the readable entries is at {:?}", rest.path);
+            problem += &format!(
+                "; an unverified and possibly incomplete copy of the readable entries is at {:?}",
+                rest.path
+            );
             if rest.is_temporary {
                 problem += " (the folder is temporary, so copy the file)";
             }

@@ -166,8 +166,9 @@ impl Archives {
             let path = rest.file.path;
             let node = format!("the active node {}", rest.node);
             public += &format!(
-                "; {} has an unverified copy of the readable entries at {path:?}{advice}; \
-                 check it with \"operator snapshot verify -force\" before you restore it",
+                "; {} has an unverified and possibly incomplete copy of the readable entries at \
+                 {path:?}{advice}; check it with \"operator snapshot verify -force\" before you \
+                 restore it",
                 node.trim_end()
             );
         }
