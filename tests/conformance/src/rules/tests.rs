@@ -72,7 +72,8 @@ fn each_tested_rule_has_a_faulty_provider_that_its_cases_find() {
     for Rule { text, cases, canaries, .. } in all_rules() {
         assert_eq!(cases.is_empty(), canaries.is_empty(), "{text}");
         for id in cases.split_whitespace() {
-            assert!(suite.contains(&format!("{id:?},")), "there is no case {id}: {text}");
+            let exists = [',', ';'].iter().any(|end| suite.contains(&format!("{id:?}{end}")));
+            assert!(exists, "there is no case {id}: {text}");
         }
         for canary in canaries.split_whitespace() {
             let finds = |id: &str| checks.contains(&format!("::{canary},{id:?}"));

@@ -103,6 +103,7 @@ fn the_built_file_does_not_depend_on_the_folder() {
     fs::remove_dir_all(projects.path("a'b/lock/sdk")).unwrap();
     projects.plugin("build a'b/lock").exits(1).prints(&["strongroom plugin update"]);
     // A library in Go that does not use the SDK has its own rules.
+    fs::write(projects.path("a'b/lock/go.mod"), "module lock\n").unwrap();
     fs::write(projects.path("a'b/lock/Makefile"), "all:\n").unwrap();
     projects.plugin("build a'b/lock").exits(0).prints(&["make PLUGIN="]);
 }
