@@ -68,7 +68,9 @@ async fn leaks(setup: &Setup<'_>, storage: Arc<dyn Storage>) -> Verdict {
         verdict = match (before, Usage::now()) {
             (Some(before), Some(after)) => after.ensure_no_growth(&before),
             _ => {
-                return not_required("the resources of a process cannot be measured on this system");
+                return not_required(
+                    "the resources of a process cannot be measured on this system",
+                );
             }
         };
         if verdict.is_ok() {
